@@ -8,6 +8,7 @@
 | 4      | 0.4.0   | the cluster version                                                                          |
 |        |         | the lock messages `TablesLocked` and `Probe`                                                 |
 |        |         | grantors, owners and columns in lists of privileges (`relation.acl`)                         |
+|        |         | bound definitions; ids of views; slots of labels and attributes                              |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.

@@ -55,8 +55,8 @@ _OWN: Final = """
     sql.syntax.parser.explain_options sql.catalog.show sql.syntax.parser.views sql.syntax.parser.grouping
     sql.syntax.parser.cursors sql.schema.views sql.syntax.parser.roles sql.syntax.parser.schemas
     sql.execution.analyze sql.execution.numbered_rows sql.syntax.parser.windows session.cursor_control
-    sql.optimizer.uncorrelate sql.optimizer.with_queries sql.optimizer.join_graph sql.execution.cascade
-    sql.schema.renaming sql.syntax.parser.tables sql.syntax.parser.plain_rows sql.planning.plain_rows
+    sql.optimizer.uncorrelate sql.optimizer.with_queries sql.optimizer.join_graph
+    sql.syntax.parser.tables sql.syntax.parser.plain_rows sql.planning.plain_rows
     sql.binding.signatures sql.schema.sequences sql.syntax.padding sql.schema.indexes sql.schema.tables
     sql.execution.batched_lookups sql.execution.schema_changes sql.binding.window_calls sql.execution.carried
     sql.execution.copied sql.execution.foreign_keys sql.execution.prepared_calls sql.syntax.parser.indexes

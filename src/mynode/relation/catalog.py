@@ -6,7 +6,7 @@ them, because ids are never used again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Set
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field, replace
 from functools import lru_cache
 from itertools import compress, count, repeat
@@ -32,9 +32,10 @@ from mynode.relation.catalog_codec import (
     encode_table,
     encode_view,
 )
-from mynode.relation.catalog_memory import CatalogMemory
+from mynode.relation.catalog_memory import CatalogMemory, unlike
 from mynode.relation.counter_records import count_record, counter_key
 from mynode.relation.defaults import Defaults, decode_defaults
+from mynode.relation.definitions import Record, is_older
 from mynode.relation.extensions import NO_ADDITIONS, Additions, decode_additions, encode_additions
 from mynode.relation.keys import (
     ACCESS_CHANGED,
@@ -90,8 +91,8 @@ from mynode.values.types import is_comparable
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
 
-Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "queries", "row security", "routines in indexes"]
-"""What only some tables have. `relatives` are a parent or partitions; `queries` are `Table.held_queries`."""
+Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "policies", "row security", "routines in indexes"]
+"""What only some tables have. `relatives` are a parent or partitions."""
 
 FIRST_NAME: Final = "mynode"
 """The name of the first database."""
@@ -190,11 +191,6 @@ class Catalog:
         """Whether any table is partitioned."""
         return self._has("partitions")
 
-    @property
-    def holds_queries(self) -> bool:
-        """Whether any table has `Table.held_queries`."""
-        return self._has("queries")
-
     def all_views(self) -> list[View]:
         """The views, and the queries of the materialized views, sorted by key."""
         materialized = filter(None, (table.as_view for table in self.tables.values()))
@@ -280,6 +276,17 @@ class Catalog:
                 found.update(relations.items())
         return found
 
+    def records_unlike(self, other: Catalog) -> list[Record]:
+        """Its schemas, relations and routines that the other catalog lacks, or has in another version."""
+        pairs = (self.records(), other.records()), (self.routines, other.routines)
+        mappings: tuple[tuple[Mapping[Any, Record], Mapping[Any, Record]], ...] = pairs
+        return [each for own, others in mappings for each in unlike(own, others)]
+
+    def older_records(self) -> list[Record]:
+        """Those with definitions that are still texts (`mynode.upgrade.definitions`)."""
+        records = self.memory.by_term(self.records(), _is_older).get(True, ())
+        return [*records, *self.memory.by_term(self.routines, _is_older_routine).get(True, ())]
+
     def users(self, sequence: Sequence) -> list[Table]:
         """The tables with columns that take their numbers from the sequence."""
         return self.having(self.tables, _sequence_ids, sequence.id)
@@ -312,18 +319,6 @@ class Catalog:
             return True
         return key in self.memory.by_term(self.tables, _index_keys)
 
-    def used_by_views(self) -> Set[RelationKey]:
-        """The keys of the relations that views use."""
-        return self.memory.by_term(self.views, _used).keys()
-
-    def views_on(self, keys: Iterable[RelationKey]) -> tuple[View, ...]:
-        """The views that use tables or views with these keys, directly or through other views, sorted by key."""
-        found: dict[RelationKey, View] = {}
-        while new := {view.key: view for view in self.having(self.views, _used, *keys) if view.key not in found}:
-            found.update(new)
-            keys = new
-        return tuple(found[key] for key in sorted(found))
-
 
 def _generation(view: ReadView, database: DatabaseId) -> CatalogVersion:
     keys = (changed_key(database), schema_record_key("", database), ACCESS_CHANGED)
@@ -336,7 +331,7 @@ def _features(table: Table) -> Iterable[Feature]:
         "triggers": table.triggers,
         "partitions": table.partitioning,
         "relatives": table.partitioning or table.partition,
-        "queries": table.query or table.policies,
+        "policies": table.policies,
         "row security": table.has_row_security,
         "routines in indexes": any(index.routine_copies for index in table.indexes),
     }
@@ -345,6 +340,14 @@ def _features(table: Table) -> Iterable[Feature]:
 
 def _later_id(table: Table) -> Iterable[int]:
     return [table.id] if table.first_id else []
+
+
+def _is_older(record: Record) -> Iterable[bool]:
+    return [True] if is_older(record) else []
+
+
+def _is_older_routine(routine: Routine) -> Iterable[bool]:
+    return _is_older(routine)  # `by_term` remembers one mapping for each function.
 
 
 def _call_names(routine: Routine) -> Iterable[tuple[str, str]]:
@@ -369,10 +372,6 @@ def _sequence_ids(table: Table) -> Iterable[int]:
 
 def _owner(sequence: Sequence) -> Iterable[RelationKey]:
     return (sequence.belongs_to or ())[:1]
-
-
-def _used(view: View) -> Iterable[RelationKey]:
-    return [use.table for use in view.uses]
 
 
 def _decode_relation(_: bytes, record: bytes) -> tuple[Hashable, str, object]:

@@ -4,8 +4,8 @@
 |-------------|------------------------------------------------------------------------------------------------------|
 | table       | format (3), id, name, columns, slots; primary_key, shortest_record (default: slots), checks,         |
 |             | foreign_keys, referenced_by (keys), indexes, schema (default: public), on_commit                     |
-| view        | format (3), name, columns (name, type as below), query (SQL text), uses; schema (default: public)    |
-| use         | name in the text, key now, columns (name in the text, slot)                                          |
+| view        | format (3), name, columns (name, type as below), query, uses; schema (default: public)               |
+| use         | only for an older text: name in it, key now, columns (name in the text, slot)                        |
 | type        | a map with name, oid, array_oid and labels for an enumerated type, otherwise its name as text        |
 |             | a composite type is a map with its name, oids and entries                                            |
 | schema      | format (3), id, name; types: name, type; not_null, default, checks (names and conditions);           |
@@ -14,16 +14,16 @@
 | sequence    | format (3), sequence: id, counter, name, type, first, start, minimum, maximum; increment, cache      |
 |             | (default: 1), cycles (default: false), belongs_to (key, slot), schema (default: public)              |
 | column      | name, type (as below), slot; not_null (default: false), default, identity, missing (a record of one  |
-|             | value, see `records`; default: NULL), generated (SQL text); sequence (a copy), or only the counter   |
+|             | value, see `records`; default: NULL), generated;             sequence (a copy), or only the counter   |
 |             | and first_number (default: 1) of a usual one (`_usual_sequence`). Tables that are older than         |
 |             | sequences have only these; collation                                                                 |
 | primary key | name, columns (positions)                                                                            |
 | check       | name, condition                                                                                      |
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
 |             | match_full, deferrable, deferred (default: false). The table is given by its key                     |
-| index       | id, name, columns; unique, constraint, building (default: false), condition (SQL text), included     |
+| index       | id, name, columns; unique, constraint, building (default: false), condition, included                |
 |             | (positions), classes (operator classes), deferred (default: false)                                   |
-| key column  | position (-1 for an expression); descending, nulls_first (default: false), expression (SQL text)     |
+| key column  | position (-1 for an expression); descending, nulls_first (default: false), expression                |
 
 Tables, views, schemas and databases have an owner (the id of a role; default: 10) and grants (`acl`). By
 default there are no grants, but everybody may use `public` and connect to databases. Everything except uses and key

@@ -81,6 +81,15 @@ class CatalogMemory:
         return result
 
 
+def unlike[Key, T](objects: Mapping[Key, T], others: Mapping[Key, T]) -> list[T]:
+    """The objects that `others` does not have under the same keys."""
+    return (
+        []
+        if objects is others
+        else list(compress(objects.values(), map(is_not, objects.values(), map(others.get, objects))))
+    )
+
+
 def _differences[Key, T](old: Mapping[Key, T], new: Mapping[Key, T], differ: Callable[[Any, Any], object]) -> list[Key]:
     """The keys that are in one mapping only, or whose values differ."""
     if old is new:

@@ -15,6 +15,8 @@ import msgspec
 from mynode.base.frozen import Frozen
 from mynode.relation.roles import EVERYBODY, EXECUTE, SUPERUSER_ID, Grant
 
+FIRST_OID: Final = 16_384
+"""An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
 TypeReference: TypeAlias = int | tuple[str, bool]
 """The oid of a type. For the rows of a table or view: its key, and whether an array of rows is meant."""
 
@@ -38,7 +40,7 @@ class Parameter(Frozen):
     Attributes:
         name: empty if it has none.
         mode: as in `pg_proc`: i for IN, o for OUT, b for INOUT, v for VARIADIC, t for a column of RETURNS TABLE.
-        default: SQL text.
+        default: a definition (`definitions`).
     """
 
     name: str
@@ -84,6 +86,7 @@ class Routine(Frozen):
         function: the id or the built-in name of what an operator or a cast calls; None for a cast through text.
         casts: for a body after RETURN or BEGIN ATOMIC, the `function` of each cast that existed at its creation. It
             uses no other user-defined casts. Naming functions lets a cast be dropped and created again.
+        bound_body: the definition of a body after RETURN or BEGIN ATOMIC. Then `body` is empty.
         volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
         is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
         settings: the names and values of the settings that hold while it runs.
@@ -113,6 +116,12 @@ class Routine(Frozen):
     aggregation: Aggregation | None = None
     function: int | str | None = None
     casts: tuple[int | str | None, ...] | None = None
+    bound_body: str | None = None
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_proc`, `pg_operator` or `pg_cast`."""
+        return FIRST_OID + self.id
 
     @property
     def is_called(self) -> bool:
@@ -164,8 +173,8 @@ class Trigger(Frozen):
         timing: BEFORE, AFTER or INSTEAD OF.
         events: some of INSERT, DELETE, UPDATE and TRUNCATE, in this order.
         columns: the slots of the columns of UPDATE OF.
-        condition: SQL text of WHEN.
-        condition_columns: the names that `condition` uses for columns, with their slots. A column can be renamed.
+        condition: the definition after WHEN.
+        condition_columns: only if `condition` is an older text: the names that it uses for columns, with their slots.
         old_table, new_table: the names of the transition tables.
         enabled: as in `pg_trigger`: O if enabled, D if disabled, R for replicas only, A for always.
     """

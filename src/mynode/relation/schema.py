@@ -1,7 +1,7 @@
 """The definitions of tables, indexes, constraints and views. They are immutable; a schema change creates new ones.
 
-Expressions are stored as SQL text, and bound again when a statement is planned. Columns of the same table are given by
-their ordinal, those of other tables by name. A view also stores what the names in its text refer to.
+Expressions and queries are stored bound (`definitions`). Apart from them, columns of the same table are given by their
+ordinal, and those of other tables by name.
 """
 
 from __future__ import annotations
@@ -16,14 +16,14 @@ from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
+from mynode.relation.routines import FIRST_OID as FIRST_OID
 from mynode.relation.routines import Trigger
 from mynode.values.rules import Rules
 from mynode.values.types import BPCHAR, SqlType, Value, has_rows, record_of
 
 NO_ID = 0
 """The id of a table, index or sequence that is not in the catalog yet."""
-FIRST_OID: Final = 16_384
-"""An object's oid is its id plus this number. PostgreSQL's built-in objects have smaller oids."""
+_PUBLIC_OID: Final = 2_200
 
 
 class Identity(Enum):
@@ -82,6 +82,11 @@ class Sequence(Frozen):
     grants: tuple[Grant, ...] = ()
 
     @property
+    def oid(self) -> int:
+        """Its number in `pg_class`."""
+        return FIRST_OID + self.id
+
+    @property
     def copy(self) -> Sequence:
         """The copy of the sequence that a column stores."""
         return replace(self, comment=None, owner=SUPERUSER_ID, grants=())
@@ -114,8 +119,8 @@ class Column(Frozen):
     Attributes:
         not_null: also set for identity columns and for the columns of the primary key.
         slot: the index of the column's value in a row's record; see `records`.
-        default: SQL text of the expression for rows without a value in this column; None means NULL.
-        generated: SQL text of the expression that computes a generated column from others of the same row.
+        default: the expression for rows without a value in this column; None means NULL.
+        generated: the expression that computes a generated column from others of the same row.
         domain: a copy of the column's domain, if it has one. Then `type` is the domain's underlying type.
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
@@ -166,7 +171,7 @@ class KeyColumn(Frozen):
     """A column of an index or a primary key, by its ordinal in the table, and how it is sorted.
 
     Attributes:
-        expression: SQL text, such as `lower(email)`, if it is not a column of the table. Then the ordinal is
+        expression: such as `lower(email)`, if it is not a column of the table. Then the ordinal is
             `EXPRESSION`.
     """
 
@@ -188,7 +193,7 @@ class Index(Frozen):
         is_ready: False while the index is being built; changes of rows maintain it, but no query uses it yet.
         comment, constraint_comment: as for a `PrimaryKey`.
         classes: the declared operator class of each column; empty if none has one.
-        condition: SQL text. If it is given, the index has only the rows for which it is TRUE.
+        condition: if it is given, the index has only the rows for which it is TRUE.
         deferred: the constraint is INITIALLY DEFERRED.
         included: ordinals of the columns of INCLUDE, which have no effect.
         nulls_are_equal: NULLS NOT DISTINCT: a NULL conflicts with another NULL.
@@ -233,6 +238,11 @@ class Index(Frozen):
         """Its number in `pg_class`, which never changes."""
         return FIRST_OID + (self.first_id or self.id)
 
+    def with_expressions(self, change: Callable[[str], str]) -> Index:
+        """The index with `change` applied to its `expressions`."""
+        columns = tuple(replace(key, expression=key.expression and change(key.expression)) for key in self.columns)
+        return replace(self, columns=columns, condition=self.condition and change(self.condition))
+
     def with_id(self, new: int) -> Index:
         """The same index with another id, under which it has no entries yet. It keeps its oid."""
         return replace(self, id=new, first_id=self.first_id or self.id)
@@ -265,7 +275,7 @@ class Index(Frozen):
 
 
 class Check(Frozen):
-    """A condition that must not be FALSE for any row, as SQL text. Older rows can violate it if it is `not_valid`."""
+    """A condition that must not be FALSE for any row. Older rows can violate it if it is `not_valid`."""
 
     name: str
     condition: str
@@ -313,7 +323,7 @@ class Partitioning(Frozen):
 
     Attributes:
         strategy: `range`, `list` or `hash`.
-        keys: SQL text of each column or expression.
+        keys: each column or expression.
         revision: counts ATTACH and DETACH, so that each changes the table's record and conflicts with the others.
         rules: by which its rows were placed, as for an `Index`.
     """
@@ -446,6 +456,10 @@ class Table(Frozen):
             yield None, self.query
         yield from ((policy, condition) for policy in self.policies for condition in policy.conditions)
 
+    def with_trigger(self, trigger: Trigger) -> Table:
+        """The table with only this trigger."""
+        return replace(self, triggers=(trigger,))
+
     def with_queries(self, change: Callable[[View], View]) -> Table:
         """The table with `change` applied to its `held_queries`."""
         policies = tuple(
@@ -495,7 +509,7 @@ class ViewColumn(Frozen):
     """A column of a view, or an attribute of a composite type. It can have a copy of a `domain`.
 
     Attributes:
-        default: SQL text of the value for an INSERT into the view that gives none.
+        default: the value for an INSERT into the view that gives none.
     """
 
     name: str
@@ -506,7 +520,7 @@ class ViewColumn(Frozen):
 
 
 class ViewUse(Frozen):
-    """A table or view that a view's query uses.
+    """A table or view in the text of an older view (`mynode.upgrade.definitions`).
 
     Attributes:
         written: its name in the text of the query, qualified if the schema is written there.
@@ -524,8 +538,7 @@ class View(Frozen):
     """A view: a query with a name. The views and tables of a schema share one namespace.
 
     Attributes:
-        query: SQL text; `uses` tells what its names of tables and columns refer to.
-        uses: the tables and views that the query itself uses, by `written` in code-point order.
+        uses: only for a query that a release before 0.4.0 stored as text: the tables and views that it names.
         options: as `pg_class.reloptions` shows them, such as `security_barrier=true`.
         id: never used again after the view is dropped. Views that f7b6e3a stored have `NO_ID` until the migration.
     """
@@ -533,7 +546,7 @@ class View(Frozen):
     name: str
     columns: tuple[ViewColumn, ...]
     query: str
-    uses: tuple[ViewUse, ...]
+    uses: tuple[ViewUse, ...] = ()
     comment: str | None = None
     schema: str = PUBLIC
     owner: int = SUPERUSER_ID
@@ -586,10 +599,6 @@ class View(Frozen):
     def key(self) -> RelationKey:
         """The view's key in the catalog."""
         return relation_key(self.schema, self.name)
-
-    def uses_any(self, keys: Container[RelationKey]) -> bool:
-        """Whether the query itself uses a table or view that has one of these keys now."""
-        return any(use.table in keys for use in self.uses)
 
 
 class UserType(Frozen):
@@ -653,6 +662,11 @@ class Schema(Frozen):
     grants: tuple[Grant, ...] = ()
     types: tuple[UserType, ...] = ()
     default_grants: tuple[DefaultGrants, ...] = ()
+
+    @property
+    def oid(self) -> int:
+        """Its number in `pg_namespace`."""
+        return FIRST_OID + self.id if self.id else _PUBLIC_OID
 
 
 class Database(Frozen):

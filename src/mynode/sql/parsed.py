@@ -32,6 +32,7 @@ class ParsedStatement(Frozen):
             plan.
         general: the statement with parameters instead of literals. If given, `ast` is its tree.
         locks_rows: whether it has FOR UPDATE or the like. A long write is not searched for that.
+        is_converted: see `mynode.upgrade.definitions.converting_first`, which has run.
     """
 
     text: str
@@ -40,6 +41,7 @@ class ParsedStatement(Frozen):
     control: TransactionControl | SessionControl | None
     general: General | None = None
     locks_rows: bool = False
+    is_converted: bool = False
 
 
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import cache, partial
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple, TypeAlias, get_args
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
@@ -23,7 +23,16 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
-from mynode.sql.binding.late import CALLED, collations, extensions, held_queries, partitions, routines
+from mynode.sql.binding.bound_trees import loaded
+from mynode.sql.binding.late import (
+    CALLED,
+    collations,
+    extensions,
+    materialized,
+    older_definitions,
+    partitions,
+    routines,
+)
 from mynode.sql.binding.names import SEARCHED, TableNames, mentions_ctid, use_types
 from mynode.sql.binding.parameters import (
     ParameterTypes,
@@ -53,12 +62,20 @@ from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
-from mynode.sql.syntax.parser import parse_stored_query
+from mynode.sql.syntax.parser import first_words
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
 from mynode.values.types import JSON, TEXT, Row, SqlType, uncollated
 
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
+_DEFINING: Final = (
+    *get_args(ast.SchemaChange),
+    ast.RoutineStatement,
+    ast.ExtensionStatement,
+    ast.MaterializedStatement,
+    ast.PolicyStatement,
+    ast.Reindex,
+)
 _SKIPS_UNREAD: Final = (
     plan.CreateIndex,
     plan.DropIndex,
@@ -140,12 +157,14 @@ def plan_statement(
     """Raises an `SqlError` if the statement is invalid. The last two arguments are those of `SqlEngine`."""
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     searched: set[RelationKey] = set()
+    must_convert = _defines(parsed) and bool(catalog.older_records())
 
     def candidate(*, copies_all: bool) -> _Candidate:
         tables = TableNames(catalog)
         tables.may_name_ctid = mentions_ctid(parsed.text)
         planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
-        bound, inlined, gone = planner.statement(parsed.ast), tuple[Routine, ...](), frozenset[int]()
+        bound = older_definitions.converting_first(parsed) if must_convert else planner.statement(parsed.ast)
+        inlined, gone = tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
             bound = change_top(bound, planner.uses.with_plans)
         if any(routine.language == "sql" for routine, _ in calls):
@@ -186,10 +205,10 @@ def plan_statement(
             execute = variants.by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
-        if catalog.holds_queries:
-            execute = held_queries.watched(execute, node, parsed.ast, tables)
+        if empty := [table for table in tables.used.values() if not table.is_populated]:
+            execute = materialized.refusing_unpopulated(execute, node, empty[0])
         if isinstance(node, plan.SchemaPlan) and catalog.has_routines:
-            execute = routines.with_dependents(execute, node, parsed.ast)
+            execute = routines.with_dependents(execute, node)
         if catalog.additions and isinstance(node, plan.SchemaPlan):
             execute = extensions.with_dependents(execute, node, parsed.ast)
         if any(column.type.collation for column in _plan_columns(node)):
@@ -258,6 +277,14 @@ def plan_statement(
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
     )
+
+
+def _defines(parsed: ParsedStatement) -> bool:
+    """Whether the statement can create a definition, or change what one uses."""
+    tree = parsed.ast.statement if isinstance(parsed.ast, ast.Explain) and parsed.ast.options.analyze else parsed.ast
+    if parsed.is_converted or not isinstance(tree, _DEFINING) or isinstance(tree, ast.CreateTableAs):
+        return False
+    return not isinstance(tree, ast.RoutineStatement) or first_words(tree.text) != "DO"
 
 
 def _uses(tables: TableNames, *, may_insert: bool) -> frozenset[tuple[bytes, Modes]]:
@@ -354,7 +381,7 @@ def _optimized(bound: plan.Plan, tables: TableNames, knowledge: Knowledge, witho
 
 def _calls_sequence(view: View) -> bool:
     lowered = view.query.lower()
-    return ("val" in lowered or "pg_notify" in lowered) and calls_sequence(view.query, parse_stored_query(view.query))
+    return ("val" in lowered or "pg_notify" in lowered) and calls_sequence(view.query, loaded(view.query, view))
 
 
 def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalog: bool) -> Execute:

@@ -71,6 +71,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
+from mynode.relation.dependencies import relations_read_by
 from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
 from mynode.relation.names import INTERNAL, RelationKey, is_temporary
 from mynode.relation.rows import rows_in
@@ -371,7 +372,7 @@ def _locked_rows(
 def _changed_tables(records: Mapping[bytes, bytes | None], committed: Catalog) -> Locks:
     """The locks on the tables whose records have changed, and on the tables of changed views."""
     views = [decode_relation(record) for key, record in records.items() if record and _is_relation(key)]
-    viewed = {use.table for view in views if isinstance(view, View) for use in view.uses}
+    viewed = {each.key for view in views if isinstance(view, View) for each in relations_read_by(view, committed)}
     written = {RelationKey(record_kind(key)[2].decode()) for key in records if _is_relation(key)}
     locks: Locks = {}
     for table in (*filter(None, map(committed.tables.get, viewed | written)), *committed.internal_tables.values()):

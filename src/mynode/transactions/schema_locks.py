@@ -2,7 +2,7 @@
 
 A record of the catalog *provides* objects, each with a set of facts, and *uses* the objects of other records. A table
 provides its name, with its columns and unique keys as facts, and the names of its indexes. It uses its database, its
-schema, its roles, the types of its columns, and whatever its defaults, constraints and triggers name.
+schema, its roles, the types of its columns, and whatever its definitions use.
 
 The *locks* of a change follow from its records before and after, so no statement has to declare any:
 
@@ -46,13 +46,13 @@ from mynode.relation.acl import roles_in
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.catalog_codec import decode_database, decode_relation, decode_schema
 from mynode.relation.defaults import decode_defaults
+from mynode.relation.definitions import Record, definitions_in, uses_in
 from mynode.relation.extensions import Additions, decode_additions
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, SCHEMA_LOCKS, RecordKind, record_kind
 from mynode.relation.names import PUBLIC, RelationKey, is_temporary, name_of, schema_of
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
 from mynode.relation.routines import Routine, decode_routine
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, UserType, View
-from mynode.sql.binding.dependencies import Kind, definitions_in, names_in
 from mynode.values.types import SqlType
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
@@ -183,32 +183,32 @@ class _Reader:
         self.temporary: set[bytes] = set()
 
     def schema(self, schema: Schema) -> None:
-        self.provides[self._named("schema", schema.name)] = {schema.id}
+        self.provides[self._named("schema", schema.name)] = self.provides[_object("oid", schema.oid)] = {schema.id}
         self.is_temporary = is_temporary(schema.name)
         self.access(schema)
         for each in schema.types:
             numbers = each.oid, each.array_oid
-            for name in (self._named("name", schema.name, each.name), *(_object("type", oid) for oid in numbers)):
+            for name in (self._named("name", schema.name, each.name), *(_object("oid", oid) for oid in numbers)):
                 self.provides[name] = {each}
             self._role(each.owner)
             self._user_type(each)
-        self._texts(each.text for each in definitions_in(schema))
+        self._definitions(schema)
 
     def relation(self, relation: Table | View | Sequence) -> None:
         self._in_schema(relation)
         facts = self.provides[self._relation(relation.key)] = {type(relation)}
+        self.provides[_object("oid", relation.oid)] = facts
+        self._definitions(relation)
         if isinstance(relation, Sequence):
             facts.add(relation.copy)
             self.uses.update(map(self._relation, (relation.belongs_to or ())[:1]))
             return
         for column in relation.columns:
             self._type(column.type)
-        self.uses.update(_object("routine", trigger.function) for trigger in relation.triggers)
-        self._texts(trigger.condition for trigger in relation.triggers if trigger.condition)
+        for trigger in relation.triggers:
+            self._oid(FIRST_OID + trigger.function)
         if isinstance(relation, View):
             facts.update((relation.query, *enumerate(relation.columns)))
-            self.uses.update(self._relation(use.table) for use in relation.uses)
-            self._texts([relation.query])
         else:
             self._table(relation, facts)
 
@@ -225,16 +225,15 @@ class _Reader:
         for index in table.indexes:
             if index.is_unique:
                 facts.add(index.id)
-            self.provides[self._named("name", table.schema, index.name)] = set()
+            self.provides[self._named("name", table.schema, index.name)] = self.provides[_object("oid", index.oid)] = (
+                set()
+            )
         self.uses.update(self._relation(foreign_key.table) for foreign_key in table.foreign_keys)
-        for _, query in table.held_queries():
-            self.uses.update(self._relation(use.table) for use in query.uses)
         for role in (role for policy in table.policies for role in policy.roles):
             self._role(role)
-        self._texts(each.text for each in definitions_in(table))
 
     def additions(self, additions: Additions) -> None:
-        self.provides.update({_object("type", each.id): set() for each in additions.collations})
+        self.provides.update({_object("oid", each.id): set() for each in additions.all()})
         for each in additions.all():
             self._role(each.owner)
             if each.schema != "pg_catalog":
@@ -242,11 +241,11 @@ class _Reader:
 
     def routine(self, routine: Routine) -> None:
         self._in_schema(routine)
-        self._texts(each.text for each in definitions_in(routine))
-        if routine.kind in ("operator", "cast"):  # No text names them, so any text may use them.
-            self.provides[_object("operators", self._database)] = set()
+        self._definitions(routine)
+        for part in routine.parts:
+            self._oid(FIRST_OID + part)
         facts = (routine.id, routine.parameters, routine.result, routine.returns_set, routine.volatility)
-        for name in (self._named("function", routine.schema, routine.name), _object("routine", routine.id)):
+        for name in (self._named("function", routine.schema, routine.name), _object("oid", routine.oid)):
             self.provides[name] = {facts}
         for reference in (routine.result, *(parameter.type for parameter in routine.parameters)):
             if isinstance(reference, tuple):
@@ -270,12 +269,9 @@ class _Reader:
         self.is_temporary = is_temporary(member.schema)
         self.access(member)
 
-    def _texts(self, texts: Iterable[str]) -> None:
-        for text in texts:
-            if not self.is_temporary:
-                self.uses.add(_object("operators", self._database))
-            for name in names_in(text):
-                self.uses.add(self._named("function" if name.kind is Kind.FUNCTION else "name", name.schema, name.name))
+    def _definitions(self, record: Record) -> None:
+        for use in {use for each in definitions_in(record) for use in uses_in(each.text)}:
+            self._oid(use.oid)
 
     def _user_type(self, type_: UserType) -> None:
         self._type(type_.type)
@@ -288,7 +284,7 @@ class _Reader:
 
     def _oid(self, oid: int) -> None:
         if oid >= FIRST_OID:
-            self.uses.add(_object("type", oid))
+            self.uses.add(_object("oid", oid))
 
     def _relation(self, key: RelationKey) -> bytes:
         return self._named("name", schema_of(key), name_of(key))

@@ -13,10 +13,17 @@ from collections.abc import Callable, Iterable
 from typing import Final
 
 from mynode.relation.catalog import Catalog
+from mynode.upgrade import definitions
 from mynode.upgrade.indexes import outdated_indexes, outdated_partitions
 from mynode.upgrade.tasks import Task as Task
 
 type Step = Callable[[Catalog], Iterable[Task]]
 
-STEPS: Final[list[Step]] = [outdated_indexes, outdated_partitions]
+STEPS: Final[list[Step]] = [
+    definitions.convert_others,
+    definitions.convert_tables,
+    definitions.report_failures,
+    outdated_indexes,
+    outdated_partitions,
+]
 """In the order in which they run. Each sees the catalog after the tasks of the earlier ones."""

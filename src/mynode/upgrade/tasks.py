@@ -12,8 +12,10 @@ class Task(NamedTuple):
         subject: the object, as the operator reads it, such as `index public.by_day`.
         sql: a statement without rows, which the superuser runs in the object's database.
         rules: the task waits until all members have the same versions of these subjects (`values.rules`).
+        failure: instead of `sql`, why the object is known not to be convertible.
     """
 
     subject: str
     sql: str
     rules: frozenset[str] = frozenset()
+    failure: str | None = None

@@ -8,6 +8,7 @@ from mynode.base.sql_errors import DuplicateTableError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, create_table, drop_table, table_exists
 from mynode.relation.catalog_codec import decode_relation, encode_table, encode_view
+from mynode.relation.dependencies import relations_below
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import (
     Check,
@@ -151,6 +152,5 @@ def test_views_rest_on_what_views_they_use_rest_on() -> None:
         View("two", (), "", (ViewUse("one", "one", ()), ViewUse("u", "u", ()))),
     ]
     catalog = Catalog(1, {}, {view.name: view for view in views})
-    assert [view.name for view in catalog.views_on([RelationKey("t")])] == ["one", "three", "two"]
-    assert [view.name for view in catalog.views_on([RelationKey("u")])] == ["three", "two"]
-    assert catalog.views_on([RelationKey("three")]) == ()
+    assert list(relations_below(views[1], catalog)) == ["two", "one"]
+    assert not relations_below(views[0], catalog)

@@ -12,8 +12,8 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation import catalog as catalog_module
 from mynode.relation import known_catalog
 from mynode.relation.catalog import Catalog
+from mynode.relation.dependencies import dependents_on, provided_by
 from mynode.sql import engine
-from mynode.sql.binding.dependencies import definitions, definitions_naming, named_objects, names_in
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.partitions.tree import forest
 from tests.support.examples import seeds
@@ -46,7 +46,8 @@ def described(catalog):
     return (
         [list(each.items()) for each in (catalog.tables, catalog.views, catalog.sequences, catalog.schemas)],
         [(catalog.has_relation(key), catalog.index(key)) for key in keys],
-        [(catalog.views_on([key]), catalog.owned_by([key])) for key in keys],
+        [catalog.owned_by([key]) for key in keys],
+        dependents_on(provided_by(catalog.records().values()), catalog),
         [catalog.users(each) for each in catalog.sequences.values()],
         catalog.has_row_security,
     )
@@ -70,10 +71,6 @@ def test_random_changes(seed) -> None:
         source = (block and block.transaction) or database.machine.view()
         catalog = database.engine.catalog(source)
         assert described(catalog) == described(Catalog.load(source))
-        assert named_objects(catalog) == {name for each in definitions(catalog) for name in each.names(catalog)}
-        for name in named_objects(catalog):
-            naming = [each for each in definitions(catalog) if name in names_in(each.text)]
-            assert definitions_naming({name}, catalog) == naming
         for key, table in catalog.tables.items():
             children = [own for own, each in catalog.tables.items() if key in [fk.table for fk in each.foreign_keys]]
             assert list(table.referenced_by) == children

@@ -107,4 +107,4 @@ def test_a_built_in_type_is_printed_with_its_schema_only_if_it_is_hidden(prefix)
     names = "SELECT 650::regtype::text, pg_typeof(NULL::pg_catalog.cidr)::text, 'pg_catalog.cidr'::regtype::text"
     assert database.rows(names) == [(f"{prefix}cidr",) * 3]
     routine = "SELECT pg_get_function_arguments('f'::regproc), pg_get_function_result('f'::regproc)"
-    assert database.rows(routine) == [(f"x {prefix}cidr DEFAULT '1/8'::{prefix}cidr", f"{prefix}void")]
+    assert database.rows(routine) == [(f"x {prefix}cidr DEFAULT '1.0.0.0/8'::{prefix}cidr", f"{prefix}void")]

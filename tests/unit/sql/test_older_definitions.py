@@ -46,10 +46,10 @@ def test_older_defaults_are_read_as_before_and_printed_with_that_meaning(databas
 def test_an_older_view_that_needs_the_search_path_leaves_the_system_tables_readable(database):
     database.execute("CREATE SEQUENCE s")
     database.execute("CREATE VIEW v AS SELECT last_value FROM s")
-    store(database, replace(Catalog.load(database.view).views["v"], uses=()))
+    store(database, replace(Catalog.load(database.view).views["v"], query="SELECT last_value FROM s"))
     use_search_path(())
     assert database.rows("SELECT definition FROM pg_views") == [(" SELECT last_value FROM s;",)]
-    assert database.rows("SELECT deptype FROM pg_depend WHERE classid = 'pg_rewrite'::regclass") == [("i",)]
+    assert database.rows("SELECT deptype FROM pg_depend WHERE classid = 'pg_rewrite'::regclass") == [("i",), ("n",)]
 
 
 def test_a_type_that_a_built_in_type_hides_is_printed_with_its_schema(database):

@@ -1,10 +1,8 @@
 """A change of a table or type does not break a view that reaches its columns through a row value."""
 
-from contextlib import nullcontext
-
 import pytest
 
-from mynode.base.sql_errors import DependentObjectsError, InvalidColumnReferenceError, SqlError
+from mynode.base.sql_errors import DependentObjectsError, FeatureNotSupportedError, SqlError
 from tests.support.built_once import built_once
 from tests.support.sql_sessions import SessionDatabase
 
@@ -35,20 +33,18 @@ def run():
         ("c FROM f()", "TABLE t DROP c, ADD c mood"),
         ("(r).a FROM (SELECT t AS r FROM t) AS s", "TABLE t DROP a"),
         ("ROW(f.*)::text FROM f()", "TABLE t DROP b"),
-        ("ROW((f.*))::text FROM f()", "TABLE t ADD z INT"),
         ("(f).* FROM f()", "TABLE t DROP a"),
         ("(SELECT a FROM f()) FROM (SELECT 9 AS a) AS f", "TABLE t DROP a"),
-        ("(SELECT z FROM f()) FROM (SELECT 9 AS z) AS f", "TABLE t ADD z INT"),
         ("to_json(s) FROM t, LATERAL (SELECT t.*) AS s", "TABLE t DROP a"),
-        ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
         ("count(*) FROM f() JOIN (SELECT 1 AS a) AS s USING (a)", "TABLE t DROP a, ADD a INT"),
         ("(ROW(1, count(*), NULL)::t).a FROM t", "TABLE t DROP b"),
     ],
 )
 def test_a_change_that_would_break_the_view_is_refused(run, query, change):
     run(f"CREATE VIEW w AS SELECT {query}")
-    with pytest.raises(DependentObjectsError, match="view w"):
+    with pytest.raises(FeatureNotSupportedError if "a TYPE" in change else DependentObjectsError) as refusal:
         run(f"ALTER {change}")
+    assert "view w" in refusal.value.detail
     assert run("TABLE w")
 
 
@@ -56,6 +52,10 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
     ("query", "change"),
     [
         ("* FROM f()", "TABLE t RENAME a TO z"),
+        ("ROW((f.*))::text FROM f()", "TABLE t ADD z INT"),
+        ("(SELECT z FROM f()) FROM (SELECT 9 AS z) AS f", "TABLE t ADD z INT"),
+        ("y FROM (t CROSS JOIN (SELECT 9) AS s) AS j (x, y)", "TABLE t DROP a"),
+        ("(SELECT (t).b + (t.*).a + length(ROW(t.*)::text)) FROM t", "TABLE t ADD z INT"),
         ("a FROM f() NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z INT"),
         ("a FROM json_populate_record(NULL::t, '{}') NATURAL JOIN (SELECT 1 AS z) AS s", "TABLE t ADD z DATE"),
         ("(f()).*", "TABLE t ADD z INT"),
@@ -136,37 +136,27 @@ def test_tables_with_compared_rows_change_one_at_a_time(run, condition, changes)
     for change in changes[:-1]:
         run(f"ALTER TABLE {change}")
         assert run("SELECT pg_get_viewdef('w')")
-        with pytest.raises(SqlError) if "DROP" in change else nullcontext():
-            assert run("TABLE w") == [(1,)]
+        with pytest.raises(SqlError):  # as in PostgreSQL
+            run("TABLE w")
     run(f"ALTER TABLE {changes[-1]}")
     assert run("TABLE w") == [(1,)]
 
 
 @pytest.mark.parametrize("query", ["(coalesce(t, u)).a FROM t, u", "t.a FROM t, u WHERE t = ANY (ARRAY[u])"])
-def test_tables_with_mixed_rows_get_a_column_one_at_a_time(run, query):
+def test_tables_whose_rows_a_view_mixes_keep_their_columns(run, query):
     run("CREATE TABLE u AS TABLE t")
     run(f"CREATE VIEW w AS SELECT {query}")
-    run("ALTER TABLE t ADD z INT")
-    run("ALTER TABLE u ADD z INT")
-    assert run("TABLE w") == [(1,)]
+    with pytest.raises(DependentObjectsError, match="view w uses its whole rows"):
+        run("ALTER TABLE t ADD z INT")
 
 
 def test_ordinary_views_are_not_bound(run, monkeypatch):
-    run("CREATE VIEW w AS SELECT *, to_json(t), count(*) OVER () FROM t")
-    monkeypatch.delattr("mynode.sql.routines.row_uses.meaning_of")
+    run("CREATE VIEW w AS SELECT *, count(*) OVER () FROM t")
+    monkeypatch.delattr("mynode.sql.cascade.meaning_of")
     run("ALTER TABLE t ADD z INT")
 
 
-def test_a_view_that_an_older_version_has_broken_says_so(run, monkeypatch):
-    run("CREATE VIEW w AS SELECT (f()).*")
-    with monkeypatch.context() as older:
-        older.setattr("mynode.sql.execution.dependents._changes_columns", lambda _: False)
-        run("ALTER TABLE t ADD z INT")
-    with pytest.raises(InvalidColumnReferenceError, match="expands a row"):
-        run("TABLE w")
-
-
-def test_a_view_on_an_edited_view_follows_too(run):
+def test_a_view_on_such_a_view_follows_too(run):
     run("CREATE VIEW w AS SELECT a FROM f()")
     run("CREATE VIEW v AS SELECT w.a + f.a FROM w, f()")
     run("ALTER TABLE t RENAME a TO z")
@@ -209,8 +199,8 @@ def test_cascade_drops_the_view_with_the_column(run, change):
     assert run("SELECT to_regclass('w')") == [(None,)]
 
 
-def test_a_new_column_does_not_hide_the_alias_of_an_entry(run):
-    run("CREATE VIEW w AS SELECT (r).p FROM (SELECT x AS r FROM t AS x (p)) AS s")
+def test_a_whole_row_ignores_the_aliases_of_its_columns(run):
+    run("CREATE VIEW w AS SELECT (r).a FROM (SELECT x AS r FROM t AS x (p)) AS s")
     run("ALTER TABLE t ADD p INT")
     assert run("TABLE w") == [(1,)]
 
@@ -312,10 +302,3 @@ def test_whole_rows_compare_a_new_json_column_by_its_text(run, query, before, af
     run("CREATE SEQUENCE s")
     run(f"UPDATE t SET z = nextval('s')::text::{type_}")
     assert [value for (value,) in run("TABLE w")] == after
-
-
-def test_an_entry_that_a_cast_has_renamed_depends_on_its_column(run):
-    run("CREATE TYPE other AS (x INT, y INT, z INT)")
-    run("CREATE VIEW w AS SELECT (t::text::other).y FROM (SELECT) AS s LEFT JOIN t ON true")
-    with pytest.raises(DependentObjectsError):
-        run("ALTER TABLE t DROP b, ADD d INT")

@@ -4,7 +4,7 @@ from functools import partial
 
 import pytest
 
-from mynode.base.sql_errors import DependentObjectsError, FeatureNotSupportedError, UniqueViolationError
+from mynode.base.sql_errors import DependentObjectsError, UniqueViolationError
 from tests.support.built_once import built_once
 from tests.support.sql_sessions import SessionDatabase
 
@@ -119,11 +119,9 @@ def test_one_of_two_called_overloads_gets_the_name_of_a_third_function(run):
     assert run("ALTER FUNCTION wide(BIGINT) RENAME TO other; TABLE w") == [(1, 2)]
 
 
-def test_a_new_name_that_would_break_a_view_is_refused(run):
-    with pytest.raises(FeatureNotSupportedError, match="view w"):
-        run("CREATE VIEW w AS SELECT * FROM wide(1); ALTER FUNCTION wide RENAME TO other")
-    run("CREATE OR REPLACE VIEW w AS SELECT * FROM wide(1) AS wide")
-    assert run("ALTER FUNCTION wide RENAME TO other; TABLE w") == [(1,)]
+def test_a_function_in_from_keeps_the_name_of_its_column(run):
+    run("CREATE VIEW w AS SELECT * FROM wide(1); ALTER FUNCTION wide RENAME TO other")
+    assert run("SELECT wide FROM w") == [(1,)]
 
 
 def test_a_comment_of_the_user_chooses_no_routine(run):
@@ -218,9 +216,9 @@ def test_a_search_path_can_put_an_aggregate_before_the_built_in_one(run):
     assert run("SELECT sum(1)") == [(42,)]
 
 
-def test_a_dump_may_create_a_domain_before_the_cast_of_its_check(run):
+def test_a_domain_ignores_a_later_cast(run):
     run("CREATE TYPE size AS ENUM ('s')")
-    run("CREATE DOMAIN loud AS size CHECK (VALUE::text = 'S')")
+    run("CREATE DOMAIN loud AS size CHECK (VALUE::text = 's')")
     run("CREATE FUNCTION shout(size) RETURNS text IMMUTABLE LANGUAGE sql AS $$SELECT 'S'$$")
     run("CREATE CAST (size AS text) WITH FUNCTION shout(size)")
     assert run("SELECT 's'::loud IS NOT NULL") == [(True,)]

@@ -54,30 +54,32 @@ def test_an_unrelated_type_takes_over_no_policy_or_query(run, condition, rival):
 
 
 @pytest.mark.parametrize(
-    "definition",
+    ("definition", "question"),
     [
-        "CREATE POLICY p ON t USING (e::text = 'x')",
-        "CREATE VIEW w AS SELECT e || '' FROM t",
-        "ALTER TABLE t ADD CHECK (e::text <> '')",
-        "ALTER TABLE t ALTER v SET DEFAULT '7'::guest.e",
-        "ALTER TABLE t ADD g TEXT GENERATED ALWAYS AS (e) STORED",
-        "CREATE DOMAIN d TEXT DEFAULT '7'::guest.e",
-        "CREATE FUNCTION f(x TEXT = '7'::guest.e) RETURNS TEXT RETURN x",
-        "CREATE TABLE p (LIKE t) PARTITION BY LIST ((e::text))",
+        ("CREATE POLICY p ON t USING (e::text = '7')", "SET ROLE guest; SELECT e FROM t"),
+        ("CREATE VIEW w AS SELECT e || '' FROM t", "TABLE w"),
+        ("ALTER TABLE t ADD CHECK (e::text = '7')", "INSERT INTO t TABLE t RETURNING e"),
+        ("ALTER TABLE t ALTER v SET DEFAULT '7'::guest.e", "INSERT INTO t DEFAULT VALUES RETURNING v"),
+        ("ALTER TABLE t ADD g TEXT GENERATED ALWAYS AS (e) STORED", "INSERT INTO t (e) VALUES ('7') RETURNING g"),
+        ("CREATE DOMAIN d TEXT DEFAULT '7'::guest.e", "CREATE TABLE u (d d); INSERT INTO u DEFAULT VALUES; TABLE u"),
+        ("CREATE FUNCTION f(x TEXT = '7'::guest.e) RETURNS TEXT RETURN x", "SELECT f()"),
+        (
+            "CREATE TABLE p (LIKE t) PARTITION BY LIST ((e::text)); CREATE TABLE q PARTITION OF p FOR VALUES IN ('7')",
+            "INSERT INTO p TABLE t RETURNING e",
+        ),
     ],
 )
-def test_a_cast_that_would_change_a_definition_is_refused(run, definition):
-    run(definition, "SET ROLE guest")
-    with pytest.raises(DependentObjectsError, match="would change the meaning"):
-        run(f"{OWN_CAST} AS ASSIGNMENT")
-    run("CREATE CAST (guest.e AS TEXT) WITH INOUT AS IMPLICIT; DROP CAST (guest.e AS TEXT)")
+def test_a_later_cast_changes_no_definition(run, definition, question):
+    run(definition, f"{OWN_CAST} AS ASSIGNMENT")
+    assert run(question) == [("7",)]
+    run("RESET ROLE; DROP CAST (guest.e AS TEXT)")
 
 
 @pytest.mark.parametrize("left", ["INT", "BIGINT"])
-def test_an_operator_that_fits_a_definition_as_well_is_refused(run, left):
+def test_a_later_operator_changes_no_definition(run, left):
     run("CREATE VIEW w AS SELECT a ~= v FROM t", f"CREATE FUNCTION f({left}, TEXT) RETURNS BOOL RETURN true")
-    with pytest.raises(DependentObjectsError, match="view w"):
-        run(f"CREATE OPERATOR guest.~= (FUNCTION = f, LEFTARG = {left}, RIGHTARG = TEXT)")
+    run(f"CREATE OPERATOR guest.~= (FUNCTION = f, LEFTARG = {left}, RIGHTARG = TEXT)")
+    assert run("SET search_path = guest, public; TABLE w") == [(False,)]
 
 
 @pytest.mark.parametrize("part", ["CHECK (e)", "b BOOL DEFAULT '7'::guest.e"])

@@ -2,8 +2,7 @@
 
 import pytest
 
-from mynode.sql.planning import views
-from mynode.sql.planning.views import bind_view
+from mynode.sql.planning import definitions
 from tests.support.sql_database import SqlDatabase
 
 
@@ -19,8 +18,8 @@ def database():
 
 @pytest.fixture
 def planned(monkeypatch):
-    names = []
-    monkeypatch.setattr(views, "bind_view", lambda view, at: names.append(view.name) or bind_view(view, at))
+    names, binder_of = [], definitions.binder_of
+    monkeypatch.setattr(definitions, "binder_of", lambda of, at: names.append(of.owner.name) or binder_of(of, at))
     return names
 
 
@@ -32,10 +31,10 @@ def planned(monkeypatch):
         ("count(table_name) FROM information_schema.views", [(2,)], []),
         ("count(viewname) FROM pg_views", [(2,)], []),
         ("definition ~ 'public.t|FROM t' FROM pg_views WHERE viewname = 'plain'", [(True,)], ["plain"]),
-        ("is_updatable FROM information_schema.columns WHERE table_name = 'staged'", [("NO",), ("NO",)], ["staged"]),
-        ("is_updatable FROM information_schema.columns WHERE table_schema = 'other'", [("YES",), ("NO",)], ["plain"]),
-        ("table_name FROM information_schema.views WHERE is_updatable = 'NO'", [("staged",)], ["plain", "staged"]),
-        ("count(*) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass", [(5,)], ["plain"]),
+        ("is_updatable FROM information_schema.columns WHERE table_name = 'staged'", [("NO",), ("NO",)], []),
+        ("is_updatable FROM information_schema.columns WHERE table_schema = 'other'", [("YES",), ("NO",)], []),
+        ("table_name FROM information_schema.views WHERE is_updatable = 'NO'", [("staged",)], []),
+        ("count(*) FROM pg_depend WHERE classid = 'pg_rewrite'::regclass", [(6,)], []),
     ],
 )
 def test_each_view_is_planned_at_most_once(database, planned, query, rows, views):

@@ -23,6 +23,7 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.rpc_front import RpcFrontActor
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.ids import NodeId, Version
+from mynode.base.sql_errors import InvalidObjectDefinitionError
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
 from mynode.machine.commands import TransactionCommand
 from mynode.mvcc.cluster_version import KEY, cluster_version, is_empty, named_nodes, raised_record
@@ -199,7 +200,10 @@ class UpgraderActor:
 
     async def _convert(self, database: str, task: Task) -> bool:
         """Whether the task has come to an end, good or bad."""
-        error = await run_own_statement(self._front, self._random, database, task.sql, {}, timeout_s=_TASK_TIMEOUT_S)
+        failure = None if task.failure is None else InvalidObjectDefinitionError(task.failure)
+        error = failure or await run_own_statement(
+            self._front, self._random, database, task.sql, {}, timeout_s=_TASK_TIMEOUT_S
+        )
         if error is None:
             log.info("converted", database=database, subject=task.subject)
         elif error.sqlstate.startswith(_PASSING_CLASSES):

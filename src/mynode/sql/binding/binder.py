@@ -52,7 +52,7 @@ from mynode.sql.binding.names import (
     resolve_type,
     type_of_value,
 )
-from mynode.sql.binding.notes import current_notes, note_columns
+from mynode.sql.binding.notes import current_notes, note_columns, note_meaning, note_row
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.predicates import between, in_list, is_distinct, like, negated, null_if, similar
@@ -110,6 +110,7 @@ from mynode.sql.plan.expressions import (
     with_children,
 )
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser.calls import function_call
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
     BIGINT,
@@ -366,12 +367,12 @@ class Binder:
         if found is None and node.column in ("ctid", "xmin", "xmax"):
             found = self._system_column(node)
         if found is None and node.table is None and node.column == "user" and by_older_rules():
-            return self._calls.qualified(INTERNAL).function("current_user", (), (), node.position)
+            return self._spelled_out(node, function_call("current_user", (), node.position))
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
         if found is None and node.table is not None and self._is_function_of_row(node.table, node.column):
             row = ast.WholeRow(node.table, node.position)
-            return self._call(ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
+            return self._spelled_out(node, ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
 
     def _parameter(self, node: ast.Parameter) -> Expression:
@@ -381,10 +382,14 @@ class Binder:
         restricted = self._calls.coerced(value, whole.plain, CastLevel.ASSIGNMENT, node.position)
         return in_domain(restricted, domain_of(whole), self._ids, check_condition)
 
+    def _spelled_out(self, node: ast.ColumnReference, call: ast.FunctionCall) -> Expression:
+        note_meaning(node, call)
+        return self._call(call)
+
     def _is_function_of_row(self, table: str, name: str) -> bool:
-        """Whether `table.name` means `name(table)`. A stored definition must spell the call out."""
+        """Whether `table.name` means `name(table)`."""
         catalog = current_catalog()
-        if not catalog.routines or current_notes() is not None or not self._scope.has_source(table):
+        if not catalog.routines or not self._scope.has_source(table):
             return False
         return routines.takes_row(name, catalog)
 
@@ -415,11 +420,15 @@ class Binder:
         row.
 
         Args:
-            as_written: in a view, take the columns as they were when it was created, and not as they are now.
+            as_written: take the columns that the query sees, with their aliases, and not those of the row's type.
         """
         if self._scope.has_source(table):
             source = self._scope.source(table, position)
-            source = replace(source, columns=source.row) if source.row and not as_written else source
+            if as_written or source.rows_of is None:
+                source = replace(source, rows_of=None)
+                note_columns(() if as_written else source.columns)
+            elif source.row:
+                source = replace(source, columns=source.row)
             self._use(source.all_columns, position)
             return whole_row(source, self._ids.id())
         found = None if self._outer is None else self._outer._whole_row(table, position, as_written=as_written)
@@ -500,7 +509,7 @@ class Binder:
             bound = self.row_to_take_apart(entry)
             if isinstance(bound, Case):  # the optional side of an outer join
                 ((_, bound),) = bound.branches
-            note_columns(columns_in(bound))
+            note_row(bound)
             yield from entries_of(bound) if bound.type.fields else (bound,)
 
     def _operator(self, node: ast.Unary | ast.Binary, operands: Sequence[ast.Expression]) -> Expression:
@@ -741,7 +750,7 @@ class Binder:
             bound = [self.bind(argument) for argument in ordered.arguments]
             call = calls.function(ordered.name, bound, _positions(ordered.arguments), node.position)
         if (notes := current_notes()) is not None:
-            notes.add_result(node, call.type)
+            notes.add_result(node, call)
         return call
 
     def is_for_output(self, argument: ast.Expression) -> bool:
@@ -751,9 +760,10 @@ class Binder:
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
-        entry = entry_named(self.row_to_take_apart(node), node.name, node.position)
-        used = columns_in(entry)  # It can have the whole row, and a cast can rename its entries.
-        note_columns([column for column in used if column.name == node.name] or used)
+        row = self.row_to_take_apart(node)
+        entry = entry_named(row, node.name, node.position)
+        if not row.type.origin:
+            note_row(entry, node.name)
         return entry
 
     def _each_row(self, call: Call, position: int) -> Expression:

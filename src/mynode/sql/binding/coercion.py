@@ -216,6 +216,8 @@ def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterT
         converted = _converted(entry, type_, CastLevel.EXPLICIT if is_open else level, parameters)
         if converted is None:
             return None
+        if converted is not entry and (notes := current_notes()) is not None:
+            notes.add_cast(entry, converted)
         entries.append(padded(converted))
     return Call(row_function(target), tuple(entries))
 

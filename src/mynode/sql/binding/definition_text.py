@@ -20,30 +20,31 @@ from typing import Final, NamedTuple
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
-from mynode.relation.names import RelationKey, name_of, relation_key, search_path
-from mynode.sql.binding.late import collations
+from mynode.relation.definitions import is_bound
+from mynode.relation.dependencies import object_with
+from mynode.relation.names import INTERNAL, RelationKey, name_of, search_path
+from mynode.relation.schema import Schema, Table
+from mynode.sql.binding.bound_trees import binding, loaded, written_text
+from mynode.sql.binding.late import collations, definitions, routines
 from mynode.sql.binding.names import (
     built_in_prefix,
     current_catalog,
     domain_named,
     resolve_type,
     schema_of_enum,
-    visible_relation,
     visible_type,
 )
 from mynode.sql.binding.notes import Notes, taking_notes
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import owners, schema_prefix
-from mynode.sql.functions.object_names import read_name
-from mynode.sql.functions.registry import is_aggregate, is_function, resolve_operator
+from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
 from mynode.sql.syntax.keywords import string_literal
-from mynode.sql.syntax.parser import parse_stored_expression
+from mynode.sql.syntax.parser.calls import WITH_PRECISION
 from mynode.sql.syntax.references import relation_argument
-from mynode.sql.syntax.tokens import tokenize
+from mynode.values.arrays import change_elements
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import (
     ANY,
@@ -60,7 +61,9 @@ from mynode.values.types import (
     REAL,
     RECORD_ARRAY,
     REGCLASS,
+    REGISTERED,
     TEXT,
+    TEXT_ARRAY,
     TEXTS,
     TIMESTAMP,
     TIMESTAMPTZ,
@@ -94,6 +97,7 @@ _KEYWORD_VALUES: Final = frozenset(
         "localtime", "localtimestamp", "session_user", "user",
     )
 )  # fmt: skip
+_WITH_PRECISION: Final = {word.lower(): type_name for word, type_name in WITH_PRECISION.items()}
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
 _TRIMS: Final = {"btrim": "BOTH", "ltrim": "LEADING", "rtrim": "TRAILING", "trim": "BOTH"}
 _WORDS_BEFORE: Final = {"substring": ("", " FROM ", " FOR "), "overlay": ("", " PLACING ", " FROM ", " FOR ")}
@@ -102,22 +106,26 @@ _WORDS_BEFORE: Final = {"substring": ("", " FROM ", " FOR "), "overlay": ("", " 
 def expression_text(
     text: str,
     bind: Callable[[ast.Expression], object],
+    table: Table | None = None,
     *,
     pretty: bool = False,
     of_domain: bool = False,
     in_utc: bool = False,
+    as_key: bool = False,
 ) -> str:
-    """A stored expression as `pg_get_expr` prints it. Raises the errors of `bind`. For `in_utc`, see `as_stored`."""
-    tree = parse_stored_expression(text)
-    with taking_notes() as notes, as_stored(in_utc=in_utc):
-        bind(tree)
-    return laid_out(ExpressionPrinter(text, notes, pretty=pretty, of_domain=of_domain).piece(tree).text)
+    """A stored expression as `pg_get_expr` prints it. Raises the errors of `bind`.
 
-
-def key_text(text: str, printed: str) -> str:
-    """A printed expression as a column of an index: everything except a call is in parentheses."""
-    is_call = isinstance(parse_stored_expression(text), ast.FunctionCall) and not printed.startswith("(")
-    return printed if is_call else f"({printed})"
+    Args:
+        table, in_utc: see `bound_trees.bound`.
+        as_key: it is a column of an index, so everything except a call is in parentheses.
+    """
+    if is_bound(text) and (written := written_text(text)) is not None:
+        return f"({written})"
+    with binding(text, in_utc=in_utc), taking_notes() as notes:
+        bind(tree := loaded(text, table))
+    printed = laid_out(ExpressionPrinter(notes, pretty=pretty, of_domain=of_domain).piece(tree).text)
+    is_call = isinstance(tree, ast.FunctionCall) and not printed.startswith("(")
+    return f"({printed})" if as_key and not is_call else printed
 
 
 def laid_out(text: str) -> str:
@@ -146,14 +154,13 @@ class Piece(NamedTuple):
 
 
 class ExpressionPrinter:
-    """Prints the expressions of one stored text.
+    """Prints the expressions of one definition.
 
     Attributes:
         indent: the indentation of the next line, in spaces.
     """
 
-    def __init__(self, text: str, notes: Notes, *, pretty: bool, of_domain: bool = False) -> None:
-        self._text = text
+    def __init__(self, notes: Notes, *, pretty: bool, of_domain: bool = False) -> None:
         self._of_domain = of_domain
         self._previous = Piece("")
         self._in_chain = False
@@ -171,12 +178,15 @@ class ExpressionPrinter:
     def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
         """A column or a whole row."""
         if isinstance(node, ast.Field):
-            return quote_identifier(node.name or "")
+            value = self.notes.bound(node)
+            row = f"{value.column.source}." if self.notes.has_versions and isinstance(value, ColumnValue) else ""
+            return row + quote_identifier(node.name or "")
         if isinstance(node, ast.WholeRow):
             return f"{quote_identifier(name_of(RelationKey(node.table)))}.*"
-        if node.column == "user" and isinstance(self.notes.bound(node), Call):
+        if self.notes.spelling(node) is not None:  # only in an older text
             return "USER"
-        return "VALUE" if self._of_domain else quote_identifier(node.column)
+        row = f"{node.table}." if self.notes.has_versions and node.table else ""
+        return "VALUE" if self._of_domain else row + quote_identifier(node.column)
 
     def query(self, query: ast.Query) -> str:
         """A sub-query, without its parentheses."""
@@ -275,6 +285,8 @@ class ExpressionPrinter:
         if isinstance(node, (ast.StringLiteral, ast.NullLiteral)):
             return Piece(self._untyped(node, use))
         piece, bound, casts = self.piece(node), self.notes.bound(node), self.notes.casts(node, use)
+        if isinstance(node, ast.RowValue) and casts and casts[-1].type.origin and not symbol:
+            return Piece(f"{piece.text}::{type_text(casts[-1].type)}")
         if bound is None or not casts or not _shows_cast(bound.type, casts[-1].type, symbol):
             return piece
         return self._cast_to(piece, type_text(casts[-1].type))
@@ -341,8 +353,8 @@ class ExpressionPrinter:
         type_ = casts[-1].type if casts else UNKNOWN
         if isinstance(node, ast.NullLiteral):
             return constant_text(None, type_)
-        if type_ is REGCLASS:
-            return _relation_text(node.value)
+        if (type_.element or type_) in REGISTERED:
+            return _object_text(node.value, type_)
         if casts and isinstance(casts[-1], Constant) and type_ not in TEXTS:
             return constant_text(casts[-1].value, type_)
         if type_.category is TIMESTAMP.category:  # such as 'today', which an older version read again at each use
@@ -351,7 +363,7 @@ class ExpressionPrinter:
 
     def _cast(self, node: ast.Cast) -> Piece:
         operand, name = node.operand, node.type
-        if isinstance(operand, ast.FunctionCall) and operand.position == node.position:
+        if isinstance(operand, ast.FunctionCall) and _WITH_PRECISION.get(operand.name) == name.name and name.arguments:
             return Piece(f"{operand.name.upper()}({name.arguments[0]})")  # CURRENT_TIMESTAMP(3)
         type_, written = resolve_type(name), self.type_name(name)
         is_domain = name.schema is not None and domain_named(name) is not None
@@ -491,12 +503,10 @@ class ExpressionPrinter:
         for ordinal, name in enumerate(node.names, len(arguments) - len(node.names)):
             arguments[ordinal] = f"{quote_identifier(name)} => {arguments[ordinal]}"
         name = node.name.upper() if node.name in _KEYWORD_CALLS else quote_identifier(node.name)
-        if node.schema and (
-            is_function(node.name) or is_aggregate(node.name) or node.schema != _first_schema_with(node.name)
-        ):
-            name = f"{quote_identifier(node.schema)}.{name}"
-        elif isinstance(bound := self.notes.bound(node), Call):
-            name = schema_prefix(bound.function.extension) + name
+        if (routine := self.notes.routine(node)) is not None:
+            name = routines.called_name(routine, current_catalog())
+        elif node.name not in _KEYWORD_CALLS:
+            name = self._built_in_prefix(node) + name
         if node.variadic:
             arguments[-1] = f"VARIADIC {arguments[-1]}"
         text = f"{name}({'DISTINCT ' * node.distinct}{'*' if node.star else ', '.join(arguments)}"
@@ -507,6 +517,15 @@ class ExpressionPrinter:
         if isinstance(node.over, ast.Identifier):
             return f"{text} OVER {quote_identifier(node.over.name)}"
         return text if node.over is None else f"{text} OVER {self.window(node.over)}"
+
+    def _built_in_prefix(self, node: ast.FunctionCall) -> str:
+        """The schema of a built-in function, if the search path lacks it, or has a user's function of the same name."""
+        call, catalog = self.notes.result(node) or self.notes.bound(node), current_catalog()
+        extension = call.function.extension if isinstance(call, Call) else None
+        if not any(catalog.overloads(schema, node.name) for schema in search_path()):
+            return schema_prefix(extension)
+        home = extension and catalog.additions.extension(extension)
+        return f"{quote_identifier(home.schema if home else INTERNAL)}."
 
     def _key_in_call(self, node: ast.FunctionCall, key: ast.Expression) -> str:
         """With DISTINCT, a key must still be an argument when the text is read again. So it gets the same cast."""
@@ -519,7 +538,7 @@ class ExpressionPrinter:
     def _argument(self, node: ast.FunctionCall, ordinal: int) -> str:
         argument, bound = node.arguments[ordinal], self.notes.bound(node)
         if argument is relation_argument(node) and isinstance(argument, ast.StringLiteral):
-            return _relation_text(argument.value)
+            return _object_text(argument.value, REGCLASS)
         if node.schema is not None:
             return self.value(argument, "").text
         if node.name in _KEYWORD_CALLS:
@@ -536,40 +555,25 @@ class ExpressionPrinter:
     def _call_with_words(self, node: ast.FunctionCall) -> str | None:
         """A call that the standard writes with keywords, if it was written in that way."""
         name, arguments = node.name, node.arguments
-        if name in _KEYWORD_VALUES:
+        if name in _KEYWORD_VALUES or (node.has_keywords and name == "current_schema"):
             return name.upper()
-        if name not in ("current_schema", "extract", "overlaps", "position", "timezone", *_TRIMS, *_WORDS_BEFORE):
-            return None
-        symbols = self._symbols_of(node)
-        if name == "current_schema":
-            return None if symbols[1:2] == ["("] else name.upper()
-        if name == "extract" and isinstance(arguments[0], ast.StringLiteral) and "FROM" in symbols:
-            field = arguments[0].value if arguments[0].value.isidentifier() else string_literal(arguments[0].value)
-            return f"EXTRACT({field} FROM {self.piece(arguments[1]).text})"
-        if name == "timezone" and symbols[0] == "AT":
-            return f"({self._inner(self.value(arguments[1]))} AT TIME ZONE {self._inner(self.value(arguments[0]))})"
-        if name == "overlaps" and symbols[1:2] == ["("] and self._text[: node.position - 1].rstrip().endswith(")"):
-            return f"(({self.listed(arguments[:2])}) OVERLAPS ({self.listed(arguments[2:])}))"
-        if name == "position" and "IN" in symbols:
-            return f"POSITION(({self.value(arguments[1]).text}) IN ({self.value(arguments[0]).text}))"
-        if name in _TRIMS and self._text[node.position - 1 : node.position + 3].lower() == "trim":
-            characters = "".join(f" {self.value(each).text}" for each in arguments[1:])
-            return f"TRIM({_TRIMS[name]}{characters} FROM {self.piece(arguments[0]).text})"
-        if name in _WORDS_BEFORE and not {"FROM", "FOR"}.isdisjoint(symbols):
-            parts = zip(_WORDS_BEFORE[name], arguments, strict=False)
-            return f"{name.upper()}({''.join(words + self.piece(argument).text for words, argument in parts)})"
+        match name if node.has_keywords else None, arguments:
+            case "extract", [ast.StringLiteral(field), source]:
+                word = field if field.isidentifier() else string_literal(field)
+                return f"EXTRACT({word} FROM {self.piece(source).text})"
+            case "timezone", [zone, time]:
+                return f"({self._inner(self.value(time))} AT TIME ZONE {self._inner(self.value(zone))})"
+            case "overlaps", _:
+                return f"(({self.listed(arguments[:2])}) OVERLAPS ({self.listed(arguments[2:])}))"
+            case "position", [text, part]:
+                return f"POSITION(({self.value(part).text}) IN ({self.value(text).text}))"
+            case str(), [text, *others] if name in _TRIMS:
+                characters = "".join(f" {self.value(each).text}" for each in others)
+                return f"TRIM({_TRIMS[name]}{characters} FROM {self.piece(text).text})"
+            case str(), _ if name in _WORDS_BEFORE:
+                parts = zip(_WORDS_BEFORE[name], arguments, strict=False)
+                return f"{name.upper()}({''.join(words + self.piece(argument).text for words, argument in parts)})"
         return None
-
-    def _symbols_of(self, node: ast.FunctionCall) -> list[str]:
-        """The symbols of the call's first tokens and of those directly inside its parentheses."""
-        symbols: list[str] = []
-        depth = 0
-        for token in tokenize(self._text[node.position - 1 :]):
-            symbols += [token.symbol] * (depth <= 1)
-            depth += (token.symbol == "(") - (token.symbol == ")")
-            if depth <= 0 and len(symbols) > 1:
-                break
-        return symbols
 
     def order(self, items: Iterable[ast.OrderItem], key: Callable[[ast.Expression], str] | None = None) -> str:
         """The items of an ORDER BY. `key` prints an item's expression."""
@@ -613,11 +617,6 @@ def _operands(node: ast.Logical) -> tuple[ast.Expression, ...]:
     return (*_operands(first), *others) if is_same and isinstance(first, ast.Logical) else node.operands
 
 
-def _first_schema_with(function: str) -> str | None:
-    """The first schema on the search path that has a function with this name."""
-    return next((schema for schema in search_path() if current_catalog().overloads(schema, function)), None)
-
-
 def _has_columns(node: ast.Expression) -> bool:
     return any(isinstance(part, ast.ColumnReference) for part in ast.walk(node))
 
@@ -631,13 +630,18 @@ def _shows_cast(source: SqlType, target: SqlType, symbol: str | None) -> bool:
     return not any(source in types and target in types and symbol in symbols for types, symbols in _MIXED)
 
 
-def _relation_text(text: str) -> str:
-    schema, name = read_name(text) or (None, "")
-    if schema is not None:
-        return f"{string_literal(visible_relation(relation_key(schema, name)))}::regclass"
-    if text == "-" or text.isdigit():
-        return f"{string_literal(text)}::regclass"
-    return f"({constant_text(text, TEXT)})::regclass"  # An older version stored it, and it is looked up at each use.
+def _object_text(text: str, type_: SqlType) -> str:
+    """A constant of a type such as `regclass`. A bound definition has its oid, or its name with its schema."""
+    kind, catalog = type_.element or type_, current_catalog()
+    if type_ is kind and not text.isdigit() and "." not in text and text != "-":  # It is looked up at each use.
+        return f"({constant_text(text, TEXT)})::{type_.name}"
+    value = parse_text(text, TEXT_ARRAY) if type_.element else (text,)
+    names = (
+        change_elements(value, lambda each: definitions.object_name(kind, each, catalog))
+        if isinstance(value, tuple)
+        else ()
+    )
+    return constant_text(names if type_.element else names[0], type_)
 
 
 def _sides(node: ast.Unary | ast.Binary) -> tuple[ast.Expression, ...]:
@@ -647,6 +651,9 @@ def _sides(node: ast.Unary | ast.Binary) -> tuple[ast.Expression, ...]:
 def type_text(type_: SqlType) -> str:
     """The name of a type, with its schema if that is not on the search path."""
     single = type_.element or type_
+    if single.origin and (found := object_with(single.origin, current_catalog())):
+        home = found[0].name if isinstance(found[0], Schema) else found[0].schema
+        return visible_type(home, found[1].name) + "[]" * (single is not type_)
     schema = schema_of_enum(single)
     if schema is None:
         return schema_prefix(extension_of(type_)) + built_in_prefix(type_) + type_.name
@@ -661,4 +668,8 @@ def constant_text(value: Value, type_: SqlType) -> str:
         if isinstance(value, bool) or ((type_ is INTEGER or is_decimal) and text[0].isdigit()):
             return text
         text = string_literal(text)
-    return text if type_ is UNKNOWN or has_rows(type_) else f"{text}::{type_text(type_)}"
+    return (
+        text
+        if type_ is UNKNOWN or (has_rows(type_) and not (type_.element or type_).origin)
+        else f"{text}::{type_text(type_)}"
+    )

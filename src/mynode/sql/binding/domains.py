@@ -7,11 +7,11 @@ from functools import lru_cache
 
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, full_type_name
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
@@ -26,7 +26,6 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import BOOLEAN, Value, array_of, is_composite
 
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
@@ -43,15 +42,14 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
         whole = whole_of(array_of(domain.type) or value.type, domain)
         return Call(routines.checking_elements(domain, current_catalog()), (value,), whole)
     scope = domain_scope(domain, ids)
-    with as_stored():
-        conditions = [
-            substitute(
-                bind(scope, parse_stored_expression(check.condition), ids),
-                lambda node: value if isinstance(node, ColumnValue) else None,
-            )
-            for each in domain.lineage()
-            for check in each.checks
-        ]
+    conditions = [
+        substitute(
+            bound(check.condition, lambda tree: bind(scope, tree, ids)),
+            lambda node: value if isinstance(node, ColumnValue) else None,
+        )
+        for each in domain.lineage()
+        for check in each.checks
+    ]
     return Call(
         _enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions), whole_of(domain.type, domain)
     )

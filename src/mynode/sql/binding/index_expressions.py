@@ -1,4 +1,4 @@
-"""Binds the expressions and the condition of an index, which the schema stores as text."""
+"""Binds the expressions and the condition of an index."""
 
 from __future__ import annotations
 
@@ -10,17 +10,16 @@ from mynode.base.frozen import Frozen
 from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.bound_trees import bound, loaded
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import SqlType
 
 
@@ -34,23 +33,27 @@ class BoundIndex(Frozen):
 def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> BoundIndex:
     """The index over these columns, which are those of the table."""
     with_routines = routines.binding_index(table, index) if index.routine_copies else nullcontext()
-    with with_routines, as_stored(in_utc=True), types_of(table), using(index.searched_with):
+    with with_routines, types_of(table), using(index.searched_with):
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None
-            else bind_index_expression(parse_stored_expression(column.expression), table, columns)
+            else bound(column.expression, lambda tree: bind_index_expression(tree, table, columns), table, in_utc=True)
             for column in index.columns
         )
         text = index.condition
-        condition = None if text is None else bind_index_condition(parse_stored_expression(text), table, columns)
+        condition = (
+            None
+            if text is None
+            else bound(text, lambda tree: bind_index_condition(tree, table, columns), table, in_utc=True)
+        )
     return BoundIndex(keys, condition)
 
 
-def shown_expression(table: Table, text: str, *, pretty: bool = False) -> str:
+def shown_expression(table: Table, text: str, *, pretty: bool = False, as_key: bool = False) -> str:
     """An expression or the condition of an index, as PostgreSQL prints it."""
     binder = _binder(table, ColumnIds().of_table(table, table.name), "index expressions")
     with types_of(table):
-        return definition_text.expression_text(text, binder.value, pretty=pretty, in_utc=True)
+        return definition_text.expression_text(text, binder.value, table, pretty=pretty, in_utc=True, as_key=as_key)
 
 
 def shown_keys(table: Table, columns: Sequence[KeyColumn], *, pretty: bool) -> list[str]:
@@ -58,7 +61,7 @@ def shown_keys(table: Table, columns: Sequence[KeyColumn], *, pretty: bool) -> l
     return [
         quote_identifier(table.columns[column.ordinal].name)
         if column.expression is None
-        else definition_text.key_text(column.expression, shown_expression(table, column.expression, pretty=pretty))
+        else shown_expression(table, column.expression, pretty=pretty, as_key=True)
         for column in columns
     ]
 
@@ -67,10 +70,10 @@ def column_types(table: Table, index: Index) -> list[SqlType]:
     """The types of the index's columns."""
     if not index.expressions:
         return [table.columns[column.ordinal].type for column in index.columns]
-    bound = bound_index(table, index, ColumnIds().of_table(table, table.name))
+    contents = bound_index(table, index, ColumnIds().of_table(table, table.name))
     return [
         key.type if column.expression is not None else table.columns[column.ordinal].type
-        for key, column in zip(bound.keys, index.columns, strict=True)
+        for key, column in zip(contents.keys, index.columns, strict=True)
     ]
 
 
@@ -91,7 +94,7 @@ def column_names(table: Table, index: Index) -> list[str]:
         if column.expression is None:
             name = table.columns[column.ordinal].name
         else:
-            name = implied_name(parse_stored_expression(column.expression)).replace("?column?", "expr")
+            name = implied_name(loaded(column.expression, table)).replace("?column?", "expr")
         numbered = (f"{name}{number}" for number in count(1))
         found.append(name if name not in found else next(entry for entry in numbered if entry not in found))
     return found

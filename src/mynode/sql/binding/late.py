@@ -15,41 +15,43 @@ from mynode.sql.syntax import ast
 
 __all__ = [
     "CALLED",
+    "cascade",
     "collations",
+    "definitions",
     "extensions",
     "hedging",
-    "held_queries",
     "inverted",
     "json_path_changes",
     "large_objects",
     "materialized",
+    "older_definitions",
     "partitions",
     "policies",
     "ranges",
     "routines",
     "spellings",
     "text_search",
-    "view_planning",
     "writable_views",
 ]
 
 if TYPE_CHECKING:
+    from mynode.sql import cascade
     from mynode.sql.collations import api as collations
     from mynode.sql.execution import hedging
     from mynode.sql.extensions import api as extensions
     from mynode.sql.functions import json_path_changes
-    from mynode.sql.held_queries import api as held_queries
     from mynode.sql.inverted import api as inverted
     from mynode.sql.large_objects import api as large_objects
     from mynode.sql.materialized import api as materialized
     from mynode.sql.partitions import api as partitions
     from mynode.sql.plan import spellings
-    from mynode.sql.planning import views as view_planning
+    from mynode.sql.planning import definitions
     from mynode.sql.policies import api as policies
     from mynode.sql.ranges import api as ranges
     from mynode.sql.routines import api as routines
     from mynode.sql.text_search import api as text_search
     from mynode.sql.writable_views import api as writable_views
+    from mynode.upgrade import definitions as older_definitions
 else:
     policies = LateModule("mynode.sql.policies.api", "row-level security")
     writable_views = LateModule("mynode.sql.writable_views.api", "changes through views")
@@ -59,13 +61,14 @@ else:
     text_search = LateModule("mynode.sql.text_search.api", "text search")
     inverted = LateModule("mynode.sql.inverted.api", "inverted indexes")
     hedging = LateModule("mynode.sql.execution.hedging", "this query's plan")
-    held_queries = LateModule("mynode.sql.held_queries.api", "materialized views and policies")
+    cascade = LateModule("mynode.sql.cascade", "dependent objects")
+    older_definitions = LateModule("mynode.upgrade.definitions", "definitions of older releases")
     large_objects = LateModule("mynode.sql.large_objects.api", "large objects")
     materialized = LateModule("mynode.sql.materialized.api", "materialized views")
     partitions = LateModule("mynode.sql.partitions.api", "partitions")
     ranges = LateModule("mynode.sql.ranges.api", "exclusion constraints and indexes of ranges")
     spellings = LateModule("mynode.sql.plan.spellings", "indexes with expressions")
-    view_planning = LateModule("mynode.sql.planning.views", "definitions of views")
+    definitions = LateModule("mynode.sql.planning.definitions", "stored definitions")
     routines = LateModule("mynode.sql.routines.api", "functions and triggers")
 
 CALLED: Final[ContextVar[list[tuple[Routine, ast.FunctionCall]]]] = ContextVar("routines that a plan calls")

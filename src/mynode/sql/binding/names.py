@@ -5,7 +5,7 @@ from __future__ import annotations
 import difflib
 import re
 from collections import abc
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
@@ -25,17 +25,16 @@ from mynode.base.sql_errors import (
 from mynode.mvcc.locks import Locks, Modes
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.dependencies import object_with
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import (
     INTERNAL,
-    PUBLIC,
     RelationKey,
     SearchPath,
     full_path,
     is_own_temporary,
     is_temporary,
     name_of,
-    qualified,
     real_schema,
     relation_key,
     schema_of,
@@ -43,7 +42,7 @@ from mynode.relation.names import (
 )
 from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
-from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn, ViewUse
+from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
 from mynode.sql.binding.late import collations
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
@@ -105,7 +104,6 @@ class TableNames:
 
     Attributes:
         may_name_ctid: or `xmin`. If so, scans also return the keys of their rows.
-        hides_new_columns: in a view, whole rows have only the columns from the time of its creation.
         only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
         reader: in a view, the id of the role whose privileges and policies count; None for the current role.
         in_policies: the tables whose policies are being bound.
@@ -114,20 +112,15 @@ class TableNames:
         used_views: the views found, by key.
         locked: the tables in which it looks for rows to change or to lock; see `LockNotes.intents`.
         skipping: those in which it skips locked rows.
-        named: the relations in the text of the statement, without those in the queries of views. Their keys are
-            as in `ViewUse.written`.
         notices: notices for the client, sent when the statement is done.
         needs: the privileges that the statement needs, each once: the keys contain the objects' `id()`.
     """
 
     __slots__ = (
-        "_bound",
         "catalog",
-        "hides_new_columns",
         "in_policies",
         "locked",
         "may_name_ctid",
-        "named",
         "needs",
         "notices",
         "only_defines",
@@ -142,35 +135,26 @@ class TableNames:
         self.catalog = catalog
         self.only_defines = only_defines
         use_types(catalog)
-        self.may_name_ctid = self.hides_new_columns = False
+        self.may_name_ctid = False
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
         self.locked: Locks = {}
         self.skipping: set[RelationKey] = set()
-        self.named: dict[str, Table | View | Sequence] = {}
         self.notices: list[Notice] = []
         self.needs: dict[tuple[int, str, int | None], Need] = {}
         self.reader: int | None = None
         self.in_policies: tuple[RelationKey, ...] = ()
-        self._bound: Mapping[str, ViewUse] = {}
 
     def in_view(self, view: View) -> TableNames:
-        """The names for a view's query. They refer to the same tables and columns as when the view was created, even if
-        those have been renamed.
-        """
+        """The names for a view's query, which needs the privileges of the view's owner."""
         inner = TableNames(self.catalog, only_defines=self.only_defines)
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
         inner.needs, inner.reader = self.needs, None if view.is_invoker else view.owner
         inner.in_policies, inner.skipping = self.in_policies, self.skipping
         inner.may_name_ctid = mentions_ctid(view.query)
-        inner._bound = {use.written: use for use in view.uses}
+        inner.path = self.path
         return inner
-
-    def has_new_columns(self, view: View) -> bool:
-        """Whether a table or view in this view's query has become wider since it was created."""
-        used = ((use, self.catalog.tables.get(use.table) or self.catalog.views.get(use.table)) for use in view.uses)
-        return any(now is not None and len(now.columns) > len(use.columns) for use, now in used)
 
     @property
     def may_have_policies(self) -> bool:
@@ -190,18 +174,11 @@ class TableNames:
         if isinstance(on, (Table, View, Sequence)) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
 
-    def bound(self, name: ast.TableName) -> ViewUse | None:
-        """The table or view that a name in the query of a view refers to; None outside of views."""
-        return use_of(self._bound, name) if self._bound else None
-
     def key(self, name: ast.TableName, exists: Callable[[RelationKey], object] | None = None) -> RelationKey:
         """The key of the first relation on the search path that has this name; if there is none, where it would be.
 
         `exists` tells whether there is such a relation; if it is not given, tables and views are searched.
         """
-        bound = self.bound(name)
-        if bound is not None:
-            return note_searched([bound.table])[0]
         self._check_database(name)
         keys = _keys_of(name, self.path or ("",))
         return keys[0] if len(keys) == 1 else next(filter(exists or self._is_table_or_view, keys), keys[0])
@@ -283,7 +260,7 @@ class TableNames:
         _refuse_virtual(name)
         table = self.catalog.tables.get(self.key(name))
         if table is not None:
-            self.used[table.key] = self.named[_written(name)] = table
+            self.used[table.key] = table
         return table
 
     def known(self, key: RelationKey) -> Table:
@@ -294,10 +271,6 @@ class TableNames:
     def sequence(self, name: ast.TableName) -> Sequence | None:
         """The sequence with this name, or None."""
         return self.catalog.sequences.get(self.key(name, self.catalog.has_relation))
-
-    def note_named(self, name: ast.TableName, sequence: Sequence) -> None:
-        """Note that a query reads a sequence like a table."""
-        self.named[_written(name)] = sequence
 
     def index(self, name: ast.TableName) -> tuple[Table, Index] | None:
         """The index with this name, and its table. Primary keys are not included."""
@@ -337,7 +310,7 @@ class TableNames:
         _refuse_virtual(name)
         view = self.catalog.views.get(self.key(name))
         if view is not None:
-            self.used_views[view.key] = self.named[_written(name)] = view
+            self.used_views[view.key] = view
         return view
 
     def check_schema(self, name: ast.TableName) -> None:
@@ -387,19 +360,8 @@ def _with_schema(schema: str, name: str, *, is_needed: bool) -> str:
     return f"{quote_identifier(schema)}.{quote_identifier(name)}" if is_needed else quote_identifier(name)
 
 
-def use_of(uses: Mapping[str, ViewUse], name: ast.TableName) -> ViewUse | None:
-    """What a name in the query of a view refers to. `uses` is keyed by `ViewUse.written`."""
-    found = uses.get(_written(name))
-    # Views stored before MyNode had schemas do not distinguish `public.city` from `city`.
-    return uses.get(name.name) if found is None and name.schema == PUBLIC else found
-
-
 def _missing_schema(name: ast.TableName) -> InvalidSchemaNameError:
     return InvalidSchemaNameError(f'schema "{name.schema}" does not exist', position=name.position)
-
-
-def _written(name: ast.TableName) -> str:
-    return name.name if name.schema is None else qualified(name.schema, name.name)
 
 
 def _refuse_virtual(name: ast.TableName) -> None:
@@ -465,6 +427,10 @@ def _home_of(name: ast.TypeName, catalog: Catalog | None = None) -> _Home | None
     """Where the search path finds the type. None if it is in `pg_catalog`, or only MyNode or nobody has the name."""
     if name.is_built_in:
         return None
+    if name.oid and (pinned := object_with(name.oid, catalog or current_catalog())):
+        record, own_type = pinned
+        home = record if isinstance(record, Schema) else (catalog or current_catalog()).schemas[record.schema]
+        return _Home(home, own_type) if isinstance(own_type, (UserType, Table, View)) else None
     path = full_path() if name.schema is None else (real_schema(name.schema),)
     if by_older_rules() and can_be_hidden(name):
         path = search_path()
@@ -577,8 +543,7 @@ def schema_of_type(name: ast.TypeName) -> str | None:
 @contextmanager
 def types_of(table: Table) -> Iterator[None]:
     """In this block, type names resolve to the types of the table's columns, so its indexes need no catalog."""
-    singles = (column.type.element or column.type for column in table.columns)
-    enums = [single for single in singles if is_user_defined(single)]
+    enums = [part for column in table.columns for part in column.type.parts() if is_user_defined(part)]
     known = [*(UserType(enum.name, enum) for enum in enums), *(each.domain for each in table.columns if each.domain)]
     token = _TYPES_OF_TABLE.set(known)
     try:
@@ -592,8 +557,15 @@ def is_in_index() -> bool:
     return _TYPES_OF_TABLE.get(None) is not None
 
 
+def type_in_table(oid: int) -> UserType | None:
+    """The type with this oid among those of `types_of`."""
+    return next((each for each in _TYPES_OF_TABLE.get(()) if each.oid == oid), None)
+
+
 def _user_type(name: ast.TypeName) -> UserType | None:
-    for known in _TYPES_OF_TABLE.get(()):
+    if name.oid and (in_table := type_in_table(name.oid)) is not None:
+        return in_table
+    for known in () if name.oid else _TYPES_OF_TABLE.get(()):
         is_built_in = name.is_built_in or (not name.schema and is_in_pg_type(name.name) and not can_be_hidden(name))
         if known.name == name.identifier and not is_built_in:
             return known

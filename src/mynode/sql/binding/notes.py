@@ -12,13 +12,22 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from copy import copy
-from typing import Final
+from typing import Any, Final, NamedTuple
 
+from mynode.relation.definitions import Use
 from mynode.relation.routines import Routine
 from mynode.sql.binding.scope import Source
-from mynode.sql.plan.expressions import Expression, PlanColumn
+from mynode.sql.plan.expressions import ColumnValue, Expression, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
-from mynode.values.types import SqlType
+
+
+class Merged(NamedTuple):
+    """A column of USING or NATURAL: its name, the two columns that it compares, and the one that it becomes."""
+
+    name: str
+    left: PlanColumn
+    right: PlanColumn
+    column: PlanColumn
 
 
 class Notes:
@@ -26,26 +35,31 @@ class Notes:
 
     Attributes:
         columns: the columns that the text names. A whole row names none.
-        entries: the row type and ordinal of each column of a function's rows.
+        members: for each column of FROM that can change, its key in `ast.Known`, and what a query that uses it needs.
+        found: the user-defined operators that it names without their schemas.
+        has_versions: it has the OLD and NEW of a trigger.
         routines: the user-defined functions that it calls, by the `id()` of the call.
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
     __slots__ = (
-        "_bound", "_casts", "_join_columns", "_kept", "_results", "_sources", "_twins",
-        "columns", "entries", "keys", "routines", "rows",
+        "_bound", "_casts", "_join_columns", "_kept", "_meanings", "_results", "_sources", "_twins",
+        "columns", "found", "has_versions", "keys", "members", "routines", "rows",
     )  # fmt: skip
 
     def __init__(self) -> None:
         self._bound: dict[int, Expression] = {}
         self._casts: defaultdict[int, list[Expression]] = defaultdict(list)
-        self._results: dict[int, SqlType] = {}
+        self._results: dict[int, Expression] = {}
+        self._meanings: dict[int, Any] = {}
         self._sources: dict[int, Source] = {}
-        self._join_columns: dict[int, tuple[str, ...]] = {}
+        self._join_columns: dict[int, tuple[Merged, ...]] = {}
         self._twins: dict[int, object] = {}
         self._kept: list[object] = []  # so that no id is used again
         self.columns: set[PlanColumn] = set()
-        self.entries: dict[PlanColumn, tuple[SqlType, int]] = {}
+        self.members: dict[PlanColumn, tuple[object, Use | None]] = {}
+        self.found: list[Routine] = []
+        self.has_versions = False
         self.keys: set[int] = set()
         self.routines: dict[int, Routine] = {}
         self.rows: dict[int, Expression] = {}
@@ -66,14 +80,28 @@ class Notes:
         self._sources[id(reference)] = source
         self._kept.append(reference)
 
-    def add_result(self, call: ast.FunctionCall, type_: SqlType) -> None:
-        """Note the type that a call returns."""
-        self._results[id(call)] = type_
-        self._kept.append(call)
+    def add_result(self, node: ast.FunctionCall, call: Expression) -> None:
+        """Note the call of a function that may return rows. Then the node does not stand for the call as a value."""
+        self._results[id(node)] = call
+        self._kept.append(node)
 
-    def add_join(self, join: ast.Join, names: tuple[str, ...]) -> None:
+    def result(self, node: ast.FunctionCall) -> Expression | None:
+        """See `add_result`."""
+        return self._results.get(self._key(node))
+
+    def add_meaning(self, node: object, meaning: object) -> None:
+        """Note what `relation`, `spelling` or `outputs` return for a node."""
+        self._meanings[id(node)] = meaning
+        self._kept.append(node)
+
+    def add_routine(self, node: object, routine: Routine) -> None:
+        """Note the user-defined function, operator or cast that a node means."""
+        self.routines[id(node)] = routine
+        self._kept.append(node)
+
+    def add_join(self, join: ast.Join, columns: tuple[Merged, ...]) -> None:
         """Note the columns that USING or NATURAL compares."""
-        self._join_columns[id(join)] = names
+        self._join_columns[id(join)] = columns
         self._kept.append(join)
 
     def add_twin(self, node: ast.Expression, earlier: ast.Expression) -> None:
@@ -95,6 +123,7 @@ class Notes:
     def all_bound(self) -> Iterator[Expression]:
         """What all nodes mean, before and after their conversions."""
         yield from self._bound.values()
+        yield from self._results.values()
         yield from (each for uses in self._casts.values() for each in uses)
 
     def casts(self, node: ast.Expression, use: int = 0) -> list[Expression]:
@@ -110,25 +139,29 @@ class Notes:
         """The name and the columns of an item of FROM."""
         return self._sources.get(self._key(reference))
 
-    def result(self, call: ast.FunctionCall) -> SqlType | None:
-        """The type that a function in FROM returns; None for `unnest(a, b)`, which stands for several calls."""
-        return self._results.get(self._key(call))
+    def relation(self, name: ast.TableName) -> Any:
+        """The table, view, sequence or system table that a name means; None for a query of WITH."""
+        return self._meanings.get(self._key(name))
+
+    def spelling(self, node: object) -> ast.FunctionCall | None:
+        """The call that a name stands for, as `user` and `table.function` do."""
+        return self._meanings.get(self._key(node)) if isinstance(node, ast.ColumnReference) else None
+
+    def outputs(self, item: ast.SelectItem) -> list[tuple[str, Expression]] | None:
+        """The names and values of the columns that a `*` stands for; None for other items."""
+        return self._meanings.get(self._key(item))
 
     def row(self, node: object) -> Expression | None:
         """The row that a node takes apart."""
         return self.rows.get(self._key(node))
 
-    def routine(self, call: ast.FunctionCall | ast.Unary | ast.Binary) -> Routine | None:
+    def routine(self, call: object) -> Routine | None:
         """The user-defined function or operator that a node means, if it means one."""
         return self.routines.get(self._key(call))
 
-    def join_columns(self, join: ast.Join) -> tuple[str, ...]:
+    def join_columns(self, join: ast.Join) -> tuple[Merged, ...]:
         """The columns that USING or NATURAL compares."""
         return self._join_columns.get(self._key(join), ())
-
-    def all_join_columns(self) -> set[str]:
-        """The columns that any USING or NATURAL compares."""
-        return {name for names in self._join_columns.values() for name in names}
 
 
 _NOTES: Final[ContextVar[Notes | None]] = ContextVar("notes of the binder", default=None)
@@ -145,6 +178,19 @@ def taking_notes() -> Iterator[Notes]:
         yield notes
     finally:
         _NOTES.reset(token)
+
+
+def note_meaning(node: object, meaning: object) -> None:
+    """`Notes.add_meaning`, if notes are being taken."""
+    if (notes := current_notes()) is not None:
+        notes.add_meaning(node, meaning)
+
+
+def note_row(row: Expression, name: str | None = None) -> None:
+    """`note_columns` for those that make up a row, also of an outer query; or only for the one with this name."""
+    parts = walk(row) if current_notes() is not None else ()
+    columns = (each.column for each in parts if isinstance(each, (ColumnValue, OuterValue)))
+    note_columns(each for each in columns if name in (None, each.name))
 
 
 def note_columns(columns: Iterable[PlanColumn]) -> None:

@@ -13,7 +13,7 @@
 | `pg_typeof` | a `regtype` | a text |
 | `substring` and `@@` without types | take texts | take numbers; a document and a path |
 
-The parser does its part for any stored text (`Cursor.is_stored`).
+The parser does its part for such a text (`Cursor.is_stored`). Its converted form keeps these rules.
 """
 
 from __future__ import annotations

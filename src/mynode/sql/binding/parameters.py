@@ -67,7 +67,6 @@ class ParameterTypes:
         "casts",
         "count",
         "needs_literals",
-        "routines",
         "user_casts",
         "variables",
     )
@@ -80,8 +79,6 @@ class ParameterTypes:
         user_casts: Sequence[object] | None = None,
     ) -> None:
         self.variables, self.user_casts = variables, user_casts
-        self.routines: frozenset[int] | None = None
-        """In a stored definition, the ids of the only user-defined operators that it sees, on any search path."""
         self._values = values
         self._declared = declared
         self._types = {number: whole.base for number, whole in declared.items()}
@@ -95,7 +92,7 @@ class ParameterTypes:
     def unbound(self) -> ParameterTypes:
         """The types as they were declared, to bind the same statement again. Its casts are noted here too."""
         again = ParameterTypes(self._declared, self.variables, self._values, self.user_casts)
-        again.casts, again.routines = self.casts, self.routines
+        again.casts = self.casts
         return again
 
     def use(self, number: int) -> SqlType:

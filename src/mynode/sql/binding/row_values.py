@@ -20,7 +20,6 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.schema import Table, View
-from mynode.sql.binding.names import current_catalog, defined_by
 from mynode.sql.binding.padding import padded, without_call
 from mynode.sql.binding.predicates import is_distinct, negated
 from mynode.sql.binding.scope import Source
@@ -42,7 +41,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.syntax import ast
-from mynode.values.types import is_composite, record_of, with_whole_parts
+from mynode.values.types import SqlType, is_composite, record_of, with_whole_parts
 
 _STRICT: Final = {"<": "<", "<=": "<", ">": ">", ">=": ">"}
 _OR_EQUAL: Final = {"<": "<=", "<=": "<=", ">": ">=", ">=": ">="}
@@ -53,13 +52,12 @@ Row: TypeAlias = Sequence[Expression]
 """The entries of a row value."""
 
 
-def row_value(entries: Row, names: Sequence[str] = (), origin: int = 0) -> Call:
-    """The entries as one value. Without names they are called f1, f2, and so on. `origin` is the oid of their table."""
+def row_value(entries: Row, names: Sequence[str] = (), named: SqlType | Table | View | None = None) -> Call:
+    """The entries as one value, of the row type `named`. Without names they are called f1, f2, and so on."""
     names = names or [f"f{number}" for number in range(1, len(entries) + 1)]
     type_ = record_of(tuple((name, entry.type) for name, entry in zip(names, entries, strict=True)))
-    match origin and defined_by(origin, current_catalog()):
-        case _, Table(row_type=own) | View(row_type=own) if entries and own.fields == type_.fields:
-            type_ = own
+    if named is not None and entries:
+        type_ = named if isinstance(named, SqlType) else record_of(type_.fields, named.oid, named.row_type.slots)
     wholes = (whole if (whole := whole_type(each)).domain or whole.fields else each.type for each in entries)
     return returning(Call(row_function(type_), tuple(map(padded, entries))), with_whole_parts(type_, tuple(wholes)))
 
@@ -93,7 +91,7 @@ def whole_row(source: Source, case_id: int) -> Expression:
     """The row of a table as one value; NULL if an outer join found no match."""
     if source.is_value:
         return ColumnValue(source.columns[0])
-    row = row_value(list(map(ColumnValue, source.columns)), [column.name for column in source.columns], source.oid)
+    row = row_value(list(map(ColumnValue, source.columns)), [column.name for column in source.columns], source.rows_of)
     if not source.optional:
         return row
     tested = [column for column in source.columns if column in source.key] or source.all_columns

@@ -15,7 +15,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
-from mynode.relation.schema import NO_ID, Table
+from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql.binding.repetitions import Repetitions
 from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.plan.expressions import PlanColumn
@@ -99,7 +99,8 @@ class Source(Frozen):
         marker: a hidden column that is NULL only in the rows that an outer join returns without this source.
             For a partitioned table it is the key of the row, which tells its partition.
         is_value: it is a function with one column, so its name means this column rather than a row.
-        row: in a view, the table's columns as they are now, for a whole row. `columns` are those that the view knows.
+        row: all its columns under their own names, if `columns` have aliases or are those of an `ast.Known`.
+        rows_of: what gives its whole row a named type, if anything does: a relation, or the result of a function.
         xmax: in the RETURNING of an upsert, a hidden column that is 1 for updated rows and 0 for inserted ones.
         joined: for the alias of a join, the sources that it hides. `FOR UPDATE` still locks them.
         is_locked: see `plan.Scan`.
@@ -120,6 +121,7 @@ class Source(Frozen):
     joined: tuple[Source, ...] = ()
     is_locked: bool = False
     is_new: bool = False
+    rows_of: Table | View | SqlType | None = None
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:

@@ -1,30 +1,29 @@
-"""Binds expressions that the schema stores as text: DEFAULT values, generated columns and CHECK constraints.
+"""Binds the expressions that the schema stores: defaults, generated columns, CHECK constraints and WHEN conditions.
 
-They are bound when they are created, so that errors are found early, and again for each plan that uses them. In the
-second case, errors have no position, because the text is not a part of the planned statement.
+They are bound when they are created (`schema.defining`), and again for each plan that uses them.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from contextlib import contextmanager
+from functools import partial
 from typing import Final
 
-from mynode.base.sql_errors import NumericOutOfRangeError, SqlError, StringTooLongError
+from mynode.base.sql_errors import NumericOutOfRangeError, StringTooLongError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.domains import checked_value, with_attribute_rules
 from mynode.sql.binding.late import partitions
+from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import ANY, BOOLEAN, UNKNOWN, SqlType
 
 _IS_COMPUTED: Final = Function("is_computed", (ANY,), BOOLEAN, lambda _: True, strict=False)
@@ -58,8 +57,7 @@ def default_of(column: Column, ids: ColumnIds) -> Expression:
     default = column.default or (column.domain.default if column.domain and not column.domain.is_array else None)
     if default is None:
         return Constant(None, column.type.base)
-    with _stored_text():
-        return bind_default(parse_stored_expression(default), column.type, column.name, ids)
+    return bound(default, lambda tree: bind_default(tree, column.type, column.name, ids))
 
 
 def bind_check(node: ast.Expression, table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) -> Expression:
@@ -77,22 +75,30 @@ def bind_generated(
     return binder.assigned(node, column.type, column.name)
 
 
+def bind_when(table: Table, node: ast.Expression) -> tuple[Expression, tuple[PlanColumn, ...], tuple[PlanColumn, ...]]:
+    """The condition of a trigger, and the columns of OLD and of NEW. Raises `SqlError`."""
+    ids = ColumnIds()
+    old, new = (tuple(each.called(each.name, row) for each in ids.of_new_row(table)) for row in ("old", "new"))
+    binder = Binder(Scope((Source("old", old), Source("new", new))), ParameterTypes({}), ids, "trigger WHEN conditions")
+    if (notes := current_notes()) is not None:
+        notes.has_versions = True
+    return binder.condition(node, "WHEN"), old, new
+
+
 def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
     """The generated columns and CHECK constraints of the table, bound for a plan that adds or changes rows."""
     is_computed = any(column.generated for column in table.columns)
     columns = ids.of_new_row(table) if is_computed else ids.of_table(table, table.name)
     generated: list[tuple[int, Expression]] = []
     checks: list[plan.CheckRule] = []
-    with _stored_text():
-        for ordinal, column in enumerate(table.columns):
-            if column.generated is not None:
-                node = parse_stored_expression(column.generated)
-                with as_stored(in_utc=True):
-                    generated.append((ordinal, bind_generated(node, column, table, columns, ids)))
-        checks += domain_rules(table, columns, ids)
-        for check in sorted(table.checks, key=lambda check: check.name):
-            condition = bind_check(parse_stored_expression(check.condition), table, columns, ids)
-            checks.append(plan.CheckRule(check.name, condition))
+    for ordinal, column in enumerate(table.columns):
+        if column.generated is not None:
+            bind = partial(bind_generated, column=column, table=table, columns=columns, ids=ids)
+            generated.append((ordinal, bound(column.generated, bind, table, in_utc=True)))
+    checks += domain_rules(table, columns, ids)
+    for check in sorted(table.checks, key=lambda check: check.name):
+        condition = bound(check.condition, lambda tree: bind_check(tree, table, columns, ids), table)
+        checks.append(plan.CheckRule(check.name, condition))
     if table.partition is not None:
         checks.append(partitions.within_bounds(table, columns))
     return plan.RowRules(table, columns, tuple(generated), tuple(checks))
@@ -106,13 +112,3 @@ def domain_rules(table: Table, columns: Sequence[PlanColumn], ids: ColumnIds) ->
         if column.domain is not None:
             checked = checked_value(value, column.domain, ids, check_condition)
             yield plan.CheckRule(column.domain.name, Call(_IS_COMPUTED, (checked,)))
-
-
-@contextmanager
-def _stored_text() -> Iterator[None]:
-    try:
-        with as_stored():
-            yield
-    except SqlError as error:
-        error.position = None
-        raise

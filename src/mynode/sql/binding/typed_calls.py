@@ -16,6 +16,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedFunctionError,
 )
+from mynode.relation.definitions import FOUND, Use
 from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
@@ -25,11 +26,12 @@ from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules, with_older_types
 from mynode.sql.binding.padding import as_alternatives, padded, spelled_out
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.session_context import pinned
 from mynode.sql.binding.whole_types import deep, whole_type, with_elements_of
 from mynode.sql.functions import shown
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
-from mynode.sql.functions.late import installed
+from mynode.sql.functions.late import current_additions, installed
 from mynode.sql.functions.registry import Search, resolve_function, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
@@ -120,13 +122,8 @@ class TypedCalls:
     def search(self, operands: Sequence[Expression]) -> Search:
         """Where and how the registry looks for a function for these operands."""
         schemas = full_path() if self._schema is None else (real_schema(self._schema),)
-        is_anywhere = self._schema == ANYWHERE or by_older_rules() or self.pinned is not None
+        is_anywhere = self._schema == ANYWHERE or by_older_rules() or pinned() is not None
         return Search(None if is_anywhere else schemas, _has_untyped_parameter(operands))
-
-    @property
-    def pinned(self) -> frozenset[int] | None:
-        """See `ParameterTypes.routines`."""
-        return self._parameters.routines
 
     def may_be_own(self, *symbols: str) -> bool:
         """Whether a user-defined operator is among the candidates for one of these symbols."""
@@ -152,7 +149,7 @@ class TypedCalls:
     def visible(self, operands: Sequence[Expression]) -> Sequence[Expression]:
         """The operands as the operators that are found see them: without those of its extension, a CITEXT is a TEXT."""
         singles = [each.type.element or each.type for each in operands]
-        if CITEXT not in singles or CITEXT.name in installed(self.search(()).schemas):
+        if CITEXT not in singles or self._finds_citext():
             return operands
         if all(each.type.element or each.type is UNKNOWN for each in operands):  # Arrays use their elements' order.
             return operands
@@ -173,6 +170,11 @@ class TypedCalls:
             return [self.coerced(each, NAME, CastLevel.IMPLICIT, 0) for each in operands]
         is_pattern = symbol.strip("!*") in ("~", "~~") and len(operands) == 2
         return self.visible((spelled_out(operands[0]), operands[1]) if is_pattern else operands)
+
+    def _finds_citext(self) -> bool:
+        if (uses := pinned()) is None or self._schema is not None or by_older_rules():
+            return CITEXT.name in installed(self.search(()).schemas)
+        return any(Use(each.id, FOUND) in uses for each in current_additions().extensions if each.name == CITEXT.name)
 
     def agreed(self, operands: Sequence[Expression]) -> Sequence[Expression]:
         """The operands of one operation, with the collation that COLLATE has given to any of them."""

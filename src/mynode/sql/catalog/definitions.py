@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 
 from mynode.base.invariant import unreachable
+from mynode.relation.definitions import is_bound
 from mynode.relation.names import qualified
 from mynode.relation.schema import (
     Check,
@@ -19,7 +20,7 @@ from mynode.relation.schema import (
 )
 from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder, check_condition
-from mynode.sql.binding.dependencies import Name
+from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
 from mynode.sql.binding.late import ranges
@@ -71,7 +72,12 @@ def _keys(table: Table, index: Index | PrimaryKey, *, pretty: bool) -> list[str]
 
 def index_expressions(index: Index | PrimaryKey) -> str | None:
     """The stored expressions among the columns of an index, for `pg_index`; None if there are none."""
-    return ", ".join(column.expression for column in key_columns(index) if column.expression is not None) or None
+    return listed([column.expression for column in key_columns(index) if column.expression is not None])
+
+
+def listed(texts: Sequence[str]) -> str | None:
+    """Several definitions as one `pg_node_tree`. A document has no line breaks."""
+    return ("\n" if all(map(is_bound, texts)) else ", ").join(texts) or None
 
 
 def index_condition(table: Table, index: Index | PrimaryKey, *, pretty: bool = False) -> str | None:
@@ -131,14 +137,16 @@ def stored_text(text: str, table: Table | None, *, pretty: bool = False) -> str:
     )
     binder = Binder(Scope(sources), ParameterTypes({}), ids, "stored expressions")
     in_utc = table is not None and any(text == each for each in _always_in_utc(table))
+    if is_bound(text):
+        parts = (
+            definition_text.expression_text(each, binder.bind, table, pretty=pretty, in_utc=in_utc)
+            for each in text.split("\n")
+        )
+        return ", ".join(parts)
     printed = definition_text.expression_text(
-        f"ROW({text})", lambda row: list(map(binder.bind, _entries(row))), pretty=pretty, in_utc=in_utc
+        f"ROW({text})", lambda row: list(map(binder.bind, getattr(row, "entries", ()))), pretty=pretty, in_utc=in_utc
     )
     return printed.removeprefix("ROW(").removesuffix(")")
-
-
-def _entries(row: ast.Expression) -> tuple[ast.Expression, ...]:
-    return row.entries if isinstance(row, ast.RowValue) else (row,)
 
 
 def _always_in_utc(table: Table) -> Iterator[str | None]:
@@ -189,29 +197,22 @@ def default_of(column: Column) -> str | None:
     If the column takes numbers from a sequence, this is `nextval(…)`.
     """
     if column.identity is Identity.SERIAL and column.sequence is not None:
-        return f"nextval({quote_literal(str(Name.of(column.sequence.key)))}::regclass)"
+        return f"nextval({quote_literal(shown(column.sequence.key, ()))}::regclass)"
     text = column.generated or column.default
     return text and with_type(text, column.type)
 
 
 def with_type(default: str, type_: SqlType) -> str:
-    """A stored default, with the type of its column if it has none by itself, like `'tin'`."""
-    if not isinstance(parse_stored_expression(default), (ast.StringLiteral, ast.NullLiteral)):
+    """A default, with the type of its column if it is an older text that has none by itself, like `'tin'`."""
+    if is_bound(default) or not isinstance(parse_stored_expression(default), (ast.StringLiteral, ast.NullLiteral)):
         return default
     return f"{default}::{stored_name(type_.base)}"
-
-
-def columns_in(condition: str, table: Table) -> tuple[int, ...]:
-    """The ordinals of the table's columns that the condition uses."""
-    tree = parse_stored_expression(condition)
-    named = {node.column for node in ast.walk(tree) if isinstance(node, ast.ColumnReference)}
-    return tuple(ordinal for ordinal, column in enumerate(table.columns) if column.name in named)
 
 
 def columns_of(table: Table, index: Index) -> set[int]:
     """The ordinals of all columns that the index uses, including in its expressions and its condition."""
     used = {column.ordinal for column in index.columns if column.expression is None}
-    return used.union(index.included, *(columns_in(text, table) for text in index.expressions))
+    return used.union(index.included, *(own_columns(text, table) for text in index.expressions))
 
 
 def _names(table: Table, ordinals: Iterable[int]) -> str:

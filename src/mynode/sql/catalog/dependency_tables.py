@@ -5,25 +5,27 @@ As in PostgreSQL, it is not a view that depends on tables, but its rule `_RETURN
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
-from mynode.relation.catalog import FIRST_OID
-from mynode.relation.schema import Check, ForeignKey, Identity, Index, Table, View
-from mynode.sql.binding.dependencies import Kind, names_in
-from mynode.sql.binding.late import extensions
-from mynode.sql.catalog.bound_views import bound_view
-from mynode.sql.catalog.definitions import columns_of, default_of
+from mynode.relation.catalog import FIRST_OID, Catalog
+from mynode.relation.definitions import KEY, Definition, Use, is_bound, uses_in
+from mynode.relation.dependencies import object_with
+from mynode.relation.routines import Routine
+from mynode.relation.schema import Check, ForeignKey, Identity, Index, PrimaryKey, Schema, Table, UserType, View
+from mynode.sql.binding.late import extensions, older_definitions
+from mynode.sql.catalog.definitions import columns_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
-from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, TYPE_OID, constrained
+from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, NAMESPACE_OID, TYPE_OID, constrained
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.values.types import Row
 
 _DEFAULT_OID: Final = 2_604
 _FUNCTION_OID: Final = 1_255
+_ROUTINE_CLASSES: Final = {"operator": 2_617, "cast": 2_605}
 _RULE_OID: Final = 2_618
 _NORMAL: Final = "n"
 _AUTOMATIC: Final = "a"
@@ -42,26 +44,42 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
         yield from rows(objects)
     for view in objects.catalog.all_views():
         yield _RULE_OID, objects.rule_oid(view), 0, CLASS_OID, objects.oid_of(view.key), 0, _INTERNAL
-        yield from ((_RULE_OID, objects.rule_oid(view), 0, *needed) for needed in needed_by_query(view, objects))
+        yield from (
+            (_RULE_OID, objects.rule_oid(view), 0, *needed)
+            for needed in needed_by(Definition(view, None, view.query), objects)
+        )
 
 
-def named_objects(text: str | None, objects: CatalogObjects) -> Iterator[Row]:
-    """The objects that a stored text names: the catalog and the oid of each, 0 for no column, and the kind."""
+def uses_of(definition: Definition, catalog: Catalog) -> Sequence[Use]:
+    """What a definition refers to, even if it is an older text."""
     pause_if_due()
-    if text and objects.catalog.additions:
-        yield from ((*named, 0, _NORMAL) for named in extensions.search_objects_in(text, objects.catalog.additions))
-    for name in names_in(text or ""):
-        schema = objects.catalog.schemas.get(name.schema)
-        types = [each for each in schema.types if each.name == name.name] if schema and name.kind is Kind.TYPE else []
-        if name.kind is Kind.FUNCTION:
-            yield from (
-                (_FUNCTION_OID, FIRST_OID + each.id, 0, _NORMAL)
-                for each in objects.catalog.overloads(name.schema, name.name)
-            )
-        elif types:
-            yield TYPE_OID, types[0].oid, 0, _NORMAL
-        elif schema is not None and (relation := objects.relation(name.schema, name.name)) is not None:
-            yield CLASS_OID, relation.oid, 0, _NORMAL
+    return uses_in(definition.text) if is_bound(definition.text) else older_definitions.uses_of(definition, catalog)
+
+
+def needed_by(definition: Definition, objects: CatalogObjects) -> Iterator[Row]:
+    """What a definition depends on outside its table's row: the catalog and the oid of each, a column, and the kind."""
+    rows = dict.fromkeys(filter(None, (_referenced(use, objects) for use in uses_of(definition, objects.catalog))))
+    with_columns = {oid for _, oid, column in rows if column}
+    yield from ((*row, _NORMAL) for row in rows if row[2] or row[1] not in with_columns)
+
+
+def _referenced(use: Use, objects: CatalogObjects) -> tuple[int, int, int] | None:
+    found = object_with(use.oid, objects.catalog) if use.oid else None
+    match found and found[1]:
+        case Routine(kind=kind):
+            return _ROUTINE_CLASSES.get(kind, _FUNCTION_OID), use.oid, 0
+        case Schema():
+            return NAMESPACE_OID, use.oid, 0
+        case UserType():
+            return TYPE_OID, use.oid, 0
+        case Table(primary_key=PrimaryKey(name)) as table if use.member == KEY:
+            return CONSTRAINT_OID, objects.constraint_oid(table, name), 0
+        case Table() | View() as relation if use.member >= 0:
+            slots = relation.row_type.slots
+            return CLASS_OID, use.oid, slots.index(use.member) + 1 if use.member in slots else 0
+        case None if added := next((each for each in objects.catalog.additions.all() if each.id == use.oid), None):
+            return extensions.class_of(added), use.oid, 0
+    return (CLASS_OID, use.oid, 0) if use.oid in objects.relations else None
 
 
 def _of_types(objects: CatalogObjects) -> Iterator[Row]:
@@ -73,10 +91,16 @@ def _of_types(objects: CatalogObjects) -> Iterator[Row]:
             yield TYPE_OID, type_.oid, 0, TYPE_OID, type_.type.subtype.oid, 0, _INTERNAL
         if type_.is_domain:
             yield TYPE_OID, type_.oid, 0, TYPE_OID, (type_.base or type_.type.element or type_.type).oid, 0, _NORMAL
-            yield from ((TYPE_OID, type_.oid, 0, *needed) for needed in named_objects(type_.default, objects))
+        if type_.default is not None:
+            yield from (
+                (TYPE_OID, type_.oid, 0, *each) for each in needed_by(Definition(type_, None, type_.default), objects)
+            )
     for oid, (_, domain, check) in domain_checks(objects).items():
         yield CONSTRAINT_OID, oid, 0, TYPE_OID, domain.oid, 0, _AUTOMATIC
-        yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(check.condition, objects))
+        yield from (
+            (CONSTRAINT_OID, oid, 0, *needed)
+            for needed in needed_by(Definition(domain, check, check.condition), objects)
+        )
 
 
 def _of_row_types(objects: CatalogObjects) -> Iterator[Row]:
@@ -99,7 +123,10 @@ def _of_columns(objects: CatalogObjects) -> Iterator[Row]:
             ordinal + 1,
             _INTERNAL if column.generated else _AUTOMATIC,
         )
-        yield from ((_DEFAULT_OID, oid, 0, *needed) for needed in named_objects(default_of(column), objects))
+        if text := column.default or column.generated:
+            yield from ((_DEFAULT_OID, oid, 0, *each) for each in needed_by(Definition(table, column, text), objects))
+        elif column.sequence is not None:
+            yield _DEFAULT_OID, oid, 0, CLASS_OID, column.sequence.oid, 0, _NORMAL
     for table in objects.catalog.tables.values():
         oid = objects.oid_of(table.key)
         for number, column in enumerate(table.columns, 1):
@@ -123,7 +150,10 @@ def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
         ):
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, table, ordinal + 1, _AUTOMATIC
         if isinstance(of, Check):
-            yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(of.condition, objects))
+            yield from (
+                (CONSTRAINT_OID, oid, 0, *needed)
+                for needed in needed_by(Definition(constraint.table, of, of.condition), objects)
+            )
         elif isinstance(of, ForeignKey):
             parent = objects.catalog.tables[of.table]
             for number, column in enumerate(parent.columns, 1):
@@ -132,8 +162,8 @@ def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, constraint.index, 0, _NORMAL
         else:
             yield CLASS_OID, constraint.index, 0, CONSTRAINT_OID, oid, 0, _INTERNAL
-            for text in of.expressions if isinstance(of, Index) else ():
-                yield from ((CONSTRAINT_OID, oid, 0, *needed) for needed in named_objects(text, objects))
+            texts = [Definition(constraint.table, of, text) for text in of.expressions] if isinstance(of, Index) else []
+            yield from ((CONSTRAINT_OID, oid, 0, *needed) for each in texts for needed in needed_by(each, objects))
 
 
 def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
@@ -143,21 +173,9 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
             for ordinal in sorted(columns_of(table, index)):
                 yield CLASS_OID, oid, 0, CLASS_OID, objects.oid_of(table.key), ordinal + 1, _AUTOMATIC
             for text in index.expressions:
-                yield from ((CLASS_OID, oid, 0, *needed) for needed in named_objects(text, objects))
-
-
-def needed_by_query(view: View, objects: CatalogObjects) -> Iterator[Row]:
-    """Like `named_objects`, for a stored query with the tables and columns that it uses."""
-    yield from named_objects(view.query, objects)
-    catalog = objects.catalog
-    bound = bound_view(view, catalog) if any(use.table in catalog.tables for use in view.uses) else None
-    for key in sorted(filter(catalog.has_relation, {use.table for use in view.uses})):
-        oid, table = objects.oid_of(key), catalog.tables.get(key)
-        columns = enumerate(() if table is None else table.columns, 1)
-        numbers = [number for number, column in columns if bound and (key, column.slot) in bound.columns]
-        yield from ((CLASS_OID, oid, number, _NORMAL) for number in numbers or (0,))
-        if table is not None and table.primary_key is not None and bound and oid in bound.notes.keys:
-            yield CONSTRAINT_OID, objects.constraint_oid(table, table.primary_key.name), 0, _NORMAL
+                yield from (
+                    (CLASS_OID, oid, 0, *needed) for needed in needed_by(Definition(table, index, text), objects)
+                )
 
 
 DEPENDENCY_TABLES: Final[Mapping[str, Filling]] = {

@@ -9,15 +9,17 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InsufficientPrivilegeError,
+    InvalidParameterValueError,
     UndefinedColumnError,
     UndefinedTableError,
 )
 from mynode.mvcc.overlay import size_of_range
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import definitions_in, is_bound
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, full_path, is_temporary, real_schema, search_path
-from mynode.relation.schema import Index, Sequence, Table, View
+from mynode.relation.schema import Index, Schema, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.late import large_objects, partitions, policies, routines, writable_views
 from mynode.sql.binding.names import built_in_prefix, visible_type
@@ -239,12 +241,22 @@ class CatalogFacts:
             return policies.expression(text, self._objects, pretty=pretty)
         if text == "DEFAULT" or text.startswith("FOR VALUES "):
             return self.about_partition("bound", table) or text
+        if is_bound(text) and not self._has_definitions(text, relation):
+            raise InvalidParameterValueError("the expression is no stored definition of this relation")
         if relation is not None:
             return stored_text(text, relation.of if isinstance(relation.of, Table) else None, pretty=pretty)
         for _, domain, check in domain_checks(self._objects).values() if not table else ():
             if check.condition == text:
                 return check_condition_text(check, domain, pretty=pretty)
         return None if table else stored_text(text, None, pretty=pretty)
+
+    def _has_definitions(self, texts: str, relation: Relation | None) -> bool:
+        """A caller can pass any text, and only the catalog's own documents are known to be well-formed."""
+        records = [*self._objects.catalog.schemas.values()] if relation is None else [relation.of]
+        own = (
+            each for record in records if isinstance(record, (Table, View, Schema)) for each in definitions_in(record)
+        )
+        return {each.text for each in own if each.query is None}.issuperset(texts.split("\n"))
 
     def has_row_security(self, oid: int) -> bool:
         relation, catalog = self._objects.relation_with(oid), self._objects.catalog

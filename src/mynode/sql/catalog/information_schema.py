@@ -7,14 +7,18 @@ from functools import partial
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Definition, Use
+from mynode.relation.dependencies import relations_read_by
 from mynode.relation.names import RelationKey, is_temporary, name_of, relation_key, schema_of
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType, View
+from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.late import collations, writable_views
 from mynode.sql.catalog import view_definition
-from mynode.sql.catalog.bound_views import bound_view
-from mynode.sql.catalog.definitions import check_condition_text, columns_in, default_of, stored_text, with_type
+from mynode.sql.catalog.definitions import check_condition_text, default_of, stored_text, with_type
+from mynode.sql.catalog.dependency_tables import uses_of
 from mynode.sql.catalog.filling import Filling, by_name
 from mynode.sql.catalog.objects import SYSTEM_SCHEMAS, CatalogObjects, objects_of
 from mynode.sql.catalog.system_tables import PG_CATALOG
@@ -73,7 +77,7 @@ def _table_rows(objects: CatalogObjects) -> Iterator[Row]:
 
 def _view_use_rows(catalog: Catalog) -> Iterator[Row]:
     for name in sorted(catalog.views):
-        for used in sorted({use.table for use in catalog.views[name].uses}):
+        for used in sorted({each.key for each in relations_read_by(catalog.views[name], catalog)}):
             yield (*_of(catalog, name), *_of(catalog, used))
 
 
@@ -167,16 +171,17 @@ def _element_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _generation_rows(catalog: Catalog) -> Iterator[Row]:
     for key, _, column in _columns(objects_of(catalog)):
-        for ordinal in () if column.generated is None else columns_in(column.generated, catalog.tables[key]):
+        for ordinal in () if column.generated is None else own_columns(column.generated, catalog.tables[key]):
             yield *_of(catalog, key), catalog.tables[key].columns[ordinal].name, column.name
 
 
 def _view_column_rows(catalog: Catalog) -> Iterator[Row]:
     for name, view in sorted(catalog.views.items()):
-        used = bound.columns if (bound := bound_view(view, catalog)) else frozenset()
-        for key in sorted({use.table for use in view.uses} & catalog.tables.keys()):
-            columns = [column for column in catalog.tables[key].columns if (key, column.slot) in used]
-            yield from ((*_of(catalog, name), *_of(catalog, key), column.name) for column in columns)
+        uses = uses_of(Definition(view, None, view.query), catalog)
+        for key, used in sorted({each.key: each for each in relations_read_by(view, catalog)}.items()):
+            row = TEXT if isinstance(used, relation.Sequence) else used.row_type
+            columns = [own for (own, _), slot in zip(row.fields, row.slots, strict=True) if Use(used.oid, slot) in uses]
+            yield from ((*_of(catalog, name), *_of(catalog, key), column) for column in columns)
 
 
 def _domains(catalog: Catalog) -> Iterator[tuple[Row, UserType]]:
@@ -314,7 +319,7 @@ def _constraints(tables: Iterable[Table]) -> Iterator[_Constraint]:
             used = (foreign.table, foreign.referenced)
             yield _Constraint(table, foreign.name, "FOREIGN KEY", foreign.columns, used, foreign_key=foreign)
         for check in table.checks:
-            used = (table.key, tuple(table.columns[ordinal].name for ordinal in columns_in(check.condition, table)))
+            used = (table.key, tuple(table.columns[ordinal].name for ordinal in own_columns(check.condition, table)))
             yield _Constraint(table, check.name, "CHECK", (), used, condition=check.condition)
 
 

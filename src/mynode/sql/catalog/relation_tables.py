@@ -22,12 +22,12 @@ from mynode.relation.schema import (
     View,
     ViewColumn,
 )
+from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.catalog import view_definition
 from mynode.sql.catalog.access_tables import access_list, column_access_lists
 from mynode.sql.catalog.definitions import (
-    columns_in,
     default_of,
     index_definition,
     index_expressions,
@@ -261,7 +261,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
 def constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:
     """The ordinals of the constraint's columns."""
     if isinstance(of, Check):
-        return columns_in(of.condition, table)
+        return own_columns(of.condition, table)
     return tuple(column.ordinal for column in of.columns) if isinstance(of, Index) else of.columns
 
 

@@ -115,7 +115,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
 
 def _comes_first(full_name: str, name: ast.TableName, tables: TableNames) -> bool:
     """Whether a system table hides the user's table of this name. One that PostgreSQL's catalog lacks never does."""
-    if full_name not in system_tables() or name.name in ("mynode_progress", "pg_stat_statements") or tables.bound(name):
+    if full_name not in system_tables() or name.name in ("mynode_progress", "pg_stat_statements"):
         return False
     return full_path().index(full_name.partition(".")[0]) < full_path().index(schema_of(tables.key(name)))
 
@@ -200,7 +200,7 @@ def _added(name: str, objects: CatalogObjects) -> Iterator[Row]:
     for each in (routines.FILLINGS.get(name) if objects.catalog.has_routines else None, added):
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
-    if objects.catalog.holds_queries and (each := policies.FILLINGS.get(name)) is not None:
+    if objects.catalog.tables_with("policies") and (each := policies.FILLINGS.get(name)) is not None:
         yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.has_partitions and (each := partitions.FILLINGS.get(name)) is not None:
         yield from completed(name, each.columns, each.rows(objects))

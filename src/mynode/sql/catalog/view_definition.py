@@ -13,25 +13,31 @@ renamed or added since the view was created.
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Iterator, Sequence
+from collections.abc import Container, Iterable, Iterator, Sequence, Set
+from contextlib import contextmanager
 from dataclasses import replace
-from itertools import chain, count
+from itertools import chain, count, repeat
 from typing import Final
 
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
+from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Definition
 from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
+from mynode.sql.binding.bound_trees import written_text
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
-from mynode.sql.binding.names import use_of, visible_relation
+from mynode.sql.binding.late import definitions
+from mynode.sql.binding.names import visible_relation
+from mynode.sql.binding.notes import Notes
+from mynode.sql.binding.scope import Source
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.catalog.bound_views import BoundView, bound_view
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
+from mynode.sql.plan.expressions import ColumnValue, Expression, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.references import named_tables
 from mynode.values.types import Value
 
 _INDENT: Final = 8
@@ -41,11 +47,20 @@ _UNNAMED: Final = "?column?"
 
 def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
     """The view's query, as `pg_get_viewdef` returns it in the current session."""
-    bound = bound_view(view, catalog)
-    if bound is None:
-        return f" {view.query};"
-    printer = _QueryPrinter(view, bound, pretty=pretty)
-    return f"{laid_out(printer.whole(bound.tree, [column.name for column in view.columns], is_visible=True))};"
+    if (meaning := _meaning(view, catalog)) is None:
+        return f" {written_text(view.query)};"
+    printer = QueryPrinter(*meaning, pretty=pretty)
+    return f"{laid_out(printer.whole(meaning[0], [column.name for column in view.columns], is_visible=True))};"
+
+
+def _meaning(view: View, catalog: Catalog) -> tuple[ast.Query, Notes] | None:
+    """None for an older text that cannot be bound, which must not make the system tables unreadable."""
+    try:
+        return definitions.meaning_of(Definition(view, None, view.query), catalog)
+    except SqlError as error:
+        if written_text(view.query) is None or not error.sqlstate.startswith("42"):
+            raise
+        return None
 
 
 def kept_definition(objects: CatalogObjects, schema: Value, name: Value) -> str:
@@ -56,33 +71,33 @@ def kept_definition(objects: CatalogObjects, schema: Value, name: Value) -> str:
 
 def condition_text(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
     """The WHERE of a view over one table, as `pg_get_expr` returns the condition of a policy."""
-    bound = bound_view(view, catalog)
-    return view.query if bound is None else laid_out(_QueryPrinter(view, bound, pretty=pretty).condition(bound.tree))
+    if (meaning := _meaning(view, catalog)) is None:
+        return str(written_text(view.query)).partition(" WHERE ")[2]
+    return laid_out(QueryPrinter(*meaning, pretty=pretty).condition(meaning[0]))
 
 
-class _QueryPrinter(ExpressionPrinter):
+class QueryPrinter(ExpressionPrinter):
     """Prints a view's query.
 
     Attributes:
         _aliases: the printed name of each item of FROM, by its identity.
         _in_sight: the printed names in the current query and in those around it.
-        _columns: the printed names of each column's table and of the column itself.
+        _columns: the printed names of each column's table and of the column itself. A column that a join has computed
+            from two others has no table.
     """
 
-    def __init__(self, view: View, bound: BoundView, *, pretty: bool) -> None:
-        super().__init__(view.query, bound.notes, pretty=pretty)
-        uses = {use.written: use for use in view.uses}
-        self._relations = {
-            id(reference): use.table
-            if (use := use_of(uses, reference.table))
-            else relation_key(reference.table.schema or "pg_catalog", reference.table.name)
-            for reference, _ in named_tables(bound.tree)
-        }
-        self._common = {node.name for node in ast.walk(bound.tree) if isinstance(node, ast.CommonTable)}
-        self._compared = bound.notes.all_join_columns()
+    def __init__(self, tree: object, notes: Notes, *, pretty: bool) -> None:
+        super().__init__(notes, pretty=pretty)
+        nodes = list(ast.walk(tree))
+        self._common = {node.name for node in nodes if isinstance(node, (ast.CommonTable, ast.CommonChange))}
+        merged = [each for node in nodes if isinstance(node, ast.Join) for each in notes.join_columns(node)]
+        self._computed = {each.column: each.name for each in merged if each.column not in (each.left, each.right)}
         self._aliases: dict[int, str] = {}
+        self._names: dict[int, dict[PlanColumn, str]] = {}
         self._in_sight: frozenset[str] = frozenset()
-        self._columns: dict[PlanColumn, tuple[str, str]] = {}
+        self._columns: dict[PlanColumn, tuple[str, str]] = {
+            column: ("", name) for column, name in self._computed.items()
+        }
         self._bare: set[PlanColumn] = set()
 
     def condition(self, query: ast.Query) -> str:
@@ -94,11 +109,10 @@ class _QueryPrinter(ExpressionPrinter):
         return self.piece(query.body.where).text
 
     def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
+        """A column or a whole row, with the printed name of its table."""
         bound = self.notes.bound(node)
-        if isinstance(bound, (ColumnValue, OuterValue)) and bound.column in self._columns:
-            names = self._columns[bound.column]
-            is_bare = isinstance(bound, ColumnValue) and bound.column in self._bare
-            return ".".join(map(quote_identifier, names[is_bare:]))
+        if (text := self._column_text(bound)) is not None:
+            return text
         if bound is not None and bound.type.fields:
             for part in walk(bound):
                 if isinstance(part, (ColumnValue, OuterValue)) and part.column in self._columns:
@@ -107,7 +121,15 @@ class _QueryPrinter(ExpressionPrinter):
             return f"{quote_identifier(name_of(RelationKey(node.table)))}.{quote_identifier(node.column)}"
         return super().column(node)
 
+    def _column_text(self, value: Expression | None) -> str | None:
+        if not isinstance(value, (ColumnValue, OuterValue)) or value.column not in self._columns:
+            return None
+        names = self._columns[value.column]
+        is_bare = not names[0] or (isinstance(value, ColumnValue) and value.column in self._bare)
+        return ".".join(map(quote_identifier, names[is_bare:]))
+
     def query(self, query: ast.Query) -> str:
+        """A sub-query, without its parentheses."""
         return self.whole(query, (), is_visible=False)
 
     def whole(self, query: ast.Query | ast.QueryBody, names: Sequence[str], *, is_visible: bool) -> str:
@@ -124,7 +146,7 @@ class _QueryPrinter(ExpressionPrinter):
             self._name_sources(body.sources)
         text = self._with(query.common_tables)
         if isinstance(body, ast.SetOperation):
-            text += self._set_operation(body, names or _names_of(body), is_visible=is_visible)
+            text += self._set_operation(body, names or self._names_of(body), is_visible=is_visible)
         else:
             self.indent += _INDENT
             text += self._select(body, names, is_visible) if isinstance(body, ast.Select) else self._values(body)
@@ -206,10 +228,7 @@ class _QueryPrinter(ExpressionPrinter):
             text += f" DISTINCT ON ({', '.join(self._key(key, select) for key in select.distinct_on)})"
         elif select.distinct:
             text += " DISTINCT"
-        given = names if len(names) == len(select.items) else [None] * len(select.items)
-        text += " " + self._on_own_lines(
-            self._item(item, name, is_visible) for item, name in zip(select.items, given, strict=True)
-        )
+        text += " " + self.items(select.items, names, is_visible=is_visible)
         if select.sources:
             text += self._clause(" FROM ", 2) + self._on_own_lines(map(self._source, select.sources))
         if select.where is not None:
@@ -225,31 +244,64 @@ class _QueryPrinter(ExpressionPrinter):
             )
         return text
 
-    def _item(self, item: ast.SelectItem, name: str | None, is_visible: bool) -> str:
-        if isinstance(item, ast.Star):
-            return "*" if item.table is None else f"{quote_identifier(name_of(RelationKey(item.table)))}.*"
-        node, text = item.expression, self.piece(item.expression).text
-        if isinstance(node, ast.Field) and node.name is None:
+    def items(self, items: Iterable[ast.SelectItem], names: Sequence[str], *, is_visible: bool) -> str:
+        """A select list, without any `*`. For the arguments, see `whole`."""
+        columns = [each for item in items for each in self._columns_of(item)]
+
+        def texts() -> Iterator[str]:
+            for (own, value, item), given in zip(columns, chain(names, repeat(None)), strict=False):
+                name, text = given or own, self._value_text(value, item, own)
+                is_column = value is not None or isinstance(
+                    getattr(item, "expression", None), (ast.ColumnReference, ast.Field)
+                )
+                if is_column and not text.startswith("(") and text.endswith(".*"):  # Here it would mean all columns.
+                    yield f"{text.removesuffix('.*')} AS {quote_identifier(name)}"
+                elif is_column and not text.startswith("(") and text.rpartition(".")[2] == quote_identifier(name):
+                    yield text
+                else:
+                    yield text if name == _UNNAMED and not is_visible else f"{text} AS {quote_identifier(name)}"
+
+        return self._on_own_lines(texts())
+
+    def _columns_of(self, item: ast.SelectItem) -> list[tuple[str, Expression | None, ast.SelectItem]]:
+        """The names of an item's columns, each with its value if it comes from a `*`, and with the item."""
+        if (outputs := self.notes.outputs(item)) is not None or isinstance(item, ast.Star):
+            return [(name, value, item) for name, value in outputs or ()]
+        return [(item.alias or implied_name(item.expression), None, item)]
+
+    def _value_text(self, value: Expression | None, item: ast.SelectItem, name: str) -> str:
+        if (text := self._column_text(value)) is not None:
             return text
-        name = name or item.alias or implied_name(node)
-        if isinstance(node, (ast.ColumnReference, ast.Field)) and not text.startswith("("):
-            if text.endswith(".*"):  # Here it would mean all columns, and not one row value.
-                return f"{text.removesuffix('.*')} AS {quote_identifier(name)}"
-            if text.rpartition(".")[2] == quote_identifier(name):
-                return text
-        return text if name == _UNNAMED and not is_visible else f"{text} AS {quote_identifier(name)}"
+        if isinstance(item, ast.Star):  # of an outer query, on the optional side of a join
+            parts = (part for part in walk(value or unreachable("it has columns")) if isinstance(part, OuterValue))
+            return next(text for part in parts if part.column.name == name and (text := self._column_text(part)))
+        if value is not None and isinstance(item.expression, ast.Field):
+            return f"({self.piece(item.expression.row).text}).{quote_identifier(name)}"
+        return self.piece(item.expression).text
+
+    def _names_of(self, body: ast.Query | ast.QueryBody) -> list[str]:
+        """The names of a query's columns."""
+        if isinstance(body, ast.Query):
+            return self._names_of(body.body)
+        if isinstance(body, ast.SetOperation):
+            return self._names_of(body.operands[0])
+        if isinstance(body, ast.Values):
+            return [f"column{number}" for number in range(1, len(body.rows[0]) + 1)]
+        return [name for item in body.items for name, _, _ in self._columns_of(item)]
 
     def _key(self, node: ast.Expression, body: ast.QueryBody) -> str:
         """An item of ORDER BY, GROUP BY or DISTINCT ON, which can be the position or the name of a selected column."""
-        names, ordinal = _names_of(body), None
+        names, ordinal = self._names_of(body), None
         if isinstance(node, ast.IntegerLiteral):
             ordinal = node.value - 1
         elif isinstance(node, ast.ColumnReference) and self.notes.bound(node) is None and node.column in names:
             ordinal = names.index(node.column)
-        if ordinal is None or not names:
+        if ordinal is None or not isinstance(body, ast.Select):
             return self.sort_key(node) if ordinal is None else str(ordinal + 1)
-        item = body.items[ordinal] if isinstance(body, ast.Select) else None
-        return self.sort_key(item.expression) if isinstance(item, ast.SelectExpression) else str(ordinal + 1)
+        _, value, item = [each for item in body.items for each in self._columns_of(item)][ordinal]
+        if value is None and isinstance(item, ast.SelectExpression):
+            return self.sort_key(item.expression)
+        return self._column_text(value) or str(ordinal + 1)
 
     def _groups(self, select: ast.Select) -> str:
         keys, sets = [self._key(key, select) for key in select.group_by], select.grouping_sets
@@ -262,55 +314,78 @@ class _QueryPrinter(ExpressionPrinter):
 
     # --- FROM ---------------------------------------------------------------------------------------------------------
 
-    def _name_sources(self, references: Iterable[ast.TableReference]) -> None:
-        for reference in _leaves(references):
-            source = self.notes.source(reference)
-            if source is None:
-                continue
-            key = self._relations.get(id(reference))
-            wanted = name_of(key) if key is not None and reference.alias is None else source.name
-            alias = _unused(wanted, self._in_sight)
-            self._aliases[id(reference)] = alias
-            self._in_sight |= {alias}
-            self._columns |= {column: (alias, name) for column, name in self._column_names(reference).items()}
+    def _name_sources(self, references: Iterable[ast.TableReference], compared: Set[str] = frozenset()) -> None:
+        """Choose names for the tables and columns of FROM. `compared` are those in the USING of joins around them."""
+        for reference in references:
+            if isinstance(reference, ast.JoinedTables) and reference.alias is None:
+                tables, joins = (reference.first, *(join.table for join in reference.joins)), reference.joins
+                for ordinal, table in enumerate(tables):
+                    later = (each for join in joins[max(ordinal - 1, 0) :] for each in self.notes.join_columns(join))
+                    self._name_sources([table], {*compared, *(each.name for each in later)})
+            elif (source := self.notes.source(reference)) is not None:
+                relation = self.notes.relation(reference.table) if isinstance(reference, ast.NamedTable) else None
+                alias = _unused(
+                    relation.name if relation and not _has_alias(reference) else source.name, self._in_sight
+                )
+                self._aliases[id(reference)] = alias
+                self._in_sight |= {alias}
+                names = self._names[id(reference)] = self._column_names(reference, source, compared)
+                self._columns |= {column: (alias, name) for column, name in names.items()}
 
-    def _column_names(self, reference: ast.TableReference) -> dict[PlanColumn, str]:
-        """The names of a source's columns: the current ones, unless the query gives others or joins by the old ones."""
-        source = self.notes.source(reference)
-        if source is None:
-            return {}
-        written = {column: column.name for column in source.columns}
+    def _column_names(self, reference: ast.TableReference, source: Source, compared: Set[str]) -> dict[PlanColumn, str]:
+        """A different name for each column that a source has today, in their order.
+
+        It is the column's own, unless the query gives another, joins by an older one, or could mistake it.
+        """
         names = {column: column.name for column in source.row or source.columns}
-        kept = {
-            column: name
-            for column, name in written.items()
-            if name in self._compared or any(name == given.name for given in reference.columns)
-        }
-        taken = {*self._compared, *kept.values()}
-        for column, name in names.items():
-            is_free = name not in taken or name == written.get(column)
-            names[column] = kept.get(column) or (name if is_free else _unused(name, {*taken, *names.values()}))
-        return names
+        if isinstance(reference, ast.JoinedTables):
+            with self._inside(reference):
+                names = dict(self._visible(replace(reference, alias=None)))
+        given = {each.name for each in reference.columns}
+        kept = {column: column.name for column in source.columns if column.name in compared or column.name in given}
+        avoided = {*compared, *self._computed.values()}
+        written, chosen = {column: column.name for column in source.columns}, dict[str, PlanColumn]()
+        for column, name in sorted(
+            (names | kept).items(), key=lambda pair: (pair[0] not in kept, pair[0] not in written)
+        ):
+            is_free = name not in chosen and (name not in avoided or name == written.get(column))
+            chosen[name if is_free else _unused(name, {*avoided, *chosen, *names.values()})] = column
+        return names | {column: name for name, column in chosen.items()}
+
+    @contextmanager
+    def _inside(self, joined: ast.JoinedTables) -> Iterator[None]:
+        """A block with the names of the tables that the alias of a join hides."""
+        outside = self._columns, self._in_sight
+        self._columns = self._columns | {column: ("", name) for column, name in self._computed.items()}
+        self._name_sources([replace(joined, alias=None)])
+        yield
+        self._columns, self._in_sight = outside
+
+    def _visible(self, reference: ast.TableReference) -> list[tuple[PlanColumn, str]]:
+        """The columns that `*` would stand for in the printed text."""
+        if not isinstance(reference, ast.JoinedTables) or reference.alias is not None:
+            return list(self._names[id(reference)].items())
+        columns = self._visible(reference.first)
+        for join in reference.joins:
+            merged = self.notes.join_columns(join)
+            hidden = {column for each in merged for column in (each.left, each.right)}
+            others = [each for each in (*columns, *self._visible(join.table)) if each[0] not in hidden]
+            columns = [*((each.column, each.name) for each in merged), *others]
+        return columns
 
     def _source(self, reference: ast.TableReference) -> str:
         if isinstance(reference, ast.JoinedTables) and reference.alias is None:
             return self._joins(reference)
-        alias, names = self._aliases[id(reference)], self._column_names(reference)
+        alias, names = self._aliases[id(reference)], self._names[id(reference)]
         lists_columns = bool(reference.columns) or any(column.name != name for column, name in names.items())
         columns = [quote_identifier(name) for name in names.values()]
         if isinstance(reference, ast.JoinedTables):
-            outside = self._columns, self._in_sight
-            self._columns = dict(self._columns)
-            self._name_sources([replace(reference, alias=None)])
-            lists_columns |= any(self._columns[column][1] != name for column, name in names.items())
-            text = f"({self._joins(reference)})" if self.pretty else self._joins(reference)
-            self._columns, self._in_sight = outside
+            with self._inside(reference):
+                lists_columns = bool(reference.columns) or names != dict(self._visible(replace(reference, alias=None)))
+                text = f"({self._joins(reference)})" if self.pretty else self._joins(reference)
         elif isinstance(reference, ast.NamedTable):
-            key = self._relations.get(id(reference))
-            name = reference.table.name if key is None else name_of(key)
-            text = quote_identifier(name) if key is None else visible_relation(key, is_hidden=name in self._common)
-            text = "ONLY " * reference.table.only + text
-            if alias == name and reference.alias is None and not lists_columns:
+            text = self.table_text(reference.table)
+            if alias == reference.table.name and not _has_alias(reference) and not lists_columns:
                 return text
         elif isinstance(reference, ast.DerivedTable):
             text = f"{'LATERAL ' * reference.lateral}({self.whole(reference.query, (), is_visible=True)})"
@@ -325,10 +400,17 @@ class _QueryPrinter(ExpressionPrinter):
             lists_columns = True
         return f"{text} {quote_identifier(alias)}" + f"({', '.join(columns)})" * lists_columns
 
+    def table_text(self, name: ast.TableName) -> str:
+        """The name of a relation or of a query of WITH."""
+        if (relation := self.notes.relation(name)) is None:
+            return quote_identifier(name.name)
+        key = relation_key(relation.schema, relation.name)
+        return "ONLY " * name.only + visible_relation(key, is_hidden=relation.name in self._common)
+
     def _joins(self, joined: ast.JoinedTables) -> str:
         text = self._source(joined.first)
         for join in joined.joins:
-            using = self.notes.join_columns(join)
+            using = [each.name for each in self.notes.join_columns(join)]
             kind = (
                 join.kind if using or join.on is not None or join.kind is not ast.JoinKind.INNER else ast.JoinKind.CROSS
             )
@@ -353,29 +435,9 @@ def _unused(name: str, taken: Container[str]) -> str:
     return next(each for each in chain([name], (f"{name}_{number}" for number in count(1))) if each not in taken)
 
 
-def _leaves(
-    references: Iterable[ast.TableReference],
-) -> Iterator[ast.TableReference]:
-    for reference in references:
-        if isinstance(reference, ast.JoinedTables) and reference.alias is None:
-            yield from _leaves((reference.first, *(join.table for join in reference.joins)))
-        else:
-            yield reference
-
-
-def _names_of(body: ast.Query | ast.QueryBody) -> list[str]:
-    """The names of a query's columns; empty if its text does not list them."""
-    if isinstance(body, ast.Query):
-        return _names_of(body.body)
-    if isinstance(body, ast.SetOperation):
-        return _names_of(body.operands[0])
-    if isinstance(body, ast.Values):
-        return [f"column{number}" for number in range(1, len(body.rows[0]) + 1)]
-    items = [item for item in body.items if isinstance(item, ast.SelectExpression)]
-    is_expanded = any(isinstance(item.expression, ast.Field) and item.expression.name is None for item in items)
-    if is_expanded or len(items) < len(body.items):
-        return []
-    return [item.alias or implied_name(item.expression) for item in items]
+def _has_alias(reference: ast.TableReference) -> bool:
+    known = reference.known if isinstance(reference, ast.NamedTable) else None
+    return reference.alias is not None and not (known and known.qualified)
 
 
 def _names(names: Iterable[str]) -> str:

@@ -16,7 +16,6 @@ from mynode.relation.catalog import (
     current_sequence,
     current_table,
     discard,
-    drop_relation,
     drop_sequence,
     link,
     new_id,
@@ -107,8 +106,6 @@ def _nothing(key: RelationKey) -> Execute:
 
 def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alteration) -> None:
     """Write all changed catalog records, including those of tables that the table refers to, or referred to before."""
-    for view in after.dropped_views:
-        drop_relation(transaction, view.key)
     put_table(transaction, table)
     discard(transaction, before, table)
     for other in after.others:

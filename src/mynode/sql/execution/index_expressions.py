@@ -12,9 +12,9 @@ from typing import Any, Final, NoReturn
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
+from mynode.relation.definitions import is_bound, uses_in
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding import index_rules
-from mynode.sql.binding.dependencies import Kind, names_in
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.names import current_catalog, use_types
@@ -56,10 +56,8 @@ class _Expressions:
         self._catalog = catalog
 
     def kept_for(self, index: Index, catalog: Catalog) -> _Expressions:
-        text = " ".join(index.expressions).lower()
-        names = (type_.name.lower().replace('"', '""') for schema in catalog.schemas.values() for type_ in schema.types)
-        names_row = any(name.kind is Kind.TYPE for each in index.expressions for name in names_in(each))
-        return _Expressions(catalog) if names_row or any(name in text for name in names) else self
+        may_use_types = any(not is_bound(text) or any(use.oid for use in uses_in(text)) for text in index.expressions)
+        return _Expressions(catalog) if may_use_types else self
 
     def compiled(self, table: Table, index: Index) -> Compute:
         columns, bound = self._bound(table, index)

@@ -39,15 +39,13 @@ from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Sequence, UserType, View
 from mynode.sql import plan
-from mynode.sql.binding.dependencies import definitions
-from mynode.sql.binding.names import cascade_notices
+from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import current_role
-from mynode.sql.execution import alter_table, cascade
+from mynode.sql.execution import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued
-from mynode.sql.plan.result import Completion, Notice
-from mynode.sql.plan.statements import DropTypes
+from mynode.sql.plan.result import Completion
 from mynode.values.types import composite_type, enum_type
 
 
@@ -206,29 +204,12 @@ def change_types(node: plan.ChangeTypes) -> Execute:
             put_schema(transaction, replace(schema, types=types))
         for view in node.views:
             put_object(transaction, view)
-        for routine in node.routines:
-            put_object(transaction, routine)
-        for view in node.dropped_views:
-            drop_relation(transaction, view.key)
+        use_types(context.unrecorded_catalog())
         for alter in alterations:
             next(alter(context), None)  # It returns no rows, so this runs it to its end.
-        return Completion(node.tag, -1, notices=_drop_types(node.drop, context))
+        return Completion(node.tag, -1)
 
     return without_rows(run)
-
-
-def _drop_types(steps: DropTypes | None, context: ExecutionContext) -> tuple[Notice, ...]:
-    dropped: list[str] = []
-    for step in steps(context.unrecorded_catalog) if steps else ():
-        before = context.unrecorded_catalog()
-        next(change_types(step)(context), None)
-        if step.dropped_definitions:
-            left = definitions(context.unrecorded_catalog())
-            losses = [
-                cascade.Loss.of(each, "the attribute") for each in left if each.identity in step.dropped_definitions
-            ]
-            dropped += cascade.drop_definitions(context.transaction, losses, before)
-    return tuple(cascade_notices(dropped))
 
 
 def create_sequence(node: plan.CreateSequence) -> Execute:
@@ -297,14 +278,11 @@ def drop_schemas(node: plan.DropSchema) -> Execute:
     """DROP SCHEMA."""
 
     def run(context: ExecutionContext) -> Completion:
-        for table in node.contents.altered:
-            put_table(context.transaction, table)
-        notices = _drop_types(node.types, context)  # This binds definitions, which may still need the contents.
-        _drop(context.transaction, replace(node.contents, altered=()))
+        _drop(context.transaction, node.contents)
         move_old_defaults(context.transaction)
         for name in node.names:
             drop_schema(context.transaction, name)
-        return Completion("DROP SCHEMA", -1, notices=notices)
+        return Completion("DROP SCHEMA", -1)
 
     return without_rows(run)
 

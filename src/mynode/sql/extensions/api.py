@@ -1,7 +1,8 @@
 """Everything that the engine uses of this package, through `binding.late`."""
 
 from mynode.sql.extensions.catalog_tables import FILLINGS as FILLINGS
-from mynode.sql.extensions.catalog_tables import search_objects_in as search_objects_in
+from mynode.sql.extensions.catalog_tables import class_of as class_of
+from mynode.sql.extensions.dependents import described as described
 from mynode.sql.extensions.dependents import with_copies as with_copies
 from mynode.sql.extensions.dependents import with_dependents as with_dependents
 from mynode.sql.extensions.statements import plan_statement as plan_statement

@@ -5,10 +5,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping
 from typing import Final
 
-from mynode.relation.extensions import Additions, Collation, Configuration, Dictionary, Extension
+from mynode.relation.extensions import Added, Collation, Configuration, Dictionary, Extension
 from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
 from mynode.sql.catalog.index_methods import CLASSES
@@ -20,11 +20,9 @@ from mynode.sql.collations.objects import all_collations
 from mynode.sql.extensions.available import AVAILABLE, PLPGSQL, extensions_of
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import members
-from mynode.sql.syntax import ast
-from mynode.sql.syntax.editing import parse_stored
 from mynode.sql.syntax.keywords import string_literal
 from mynode.sql.text_search.dictionaries import TEMPLATES
-from mynode.sql.text_search.objects import BUILT_IN, PARSER_OID, UNACCENT_OID, configurations, dictionaries, name_of
+from mynode.sql.text_search.objects import BUILT_IN, PARSER_OID, UNACCENT_OID, configurations, dictionaries
 from mynode.values.arrays import Vector
 from mynode.values.types import EXTENSION_TYPES, ObjectId, Row, SqlType, array_of
 
@@ -136,14 +134,9 @@ def _collations(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
-def search_objects_in(text: str, additions: Additions) -> Iterator[tuple[int, int]]:
-    """The user's configurations and dictionaries that a stored text names: the catalog and the oid of each."""
-    for node in ast.walk(parse_stored(text)) if "regconfig" in text or "regdictionary" in text else ():
-        match node:
-            case ast.Cast(ast.StringLiteral(name), ast.TypeName("regconfig" | "regdictionary" as kind)):
-                own: Sequence[Configuration | Dictionary]
-                own = additions.configurations if kind == "regconfig" else additions.dictionaries
-                yield from ((_CLASS_OIDS[type(each)], each.id) for each in own if name_of(each) == name)
+def class_of(added: Added) -> int:
+    """The oid of the system table that lists the object."""
+    return _CLASS_OIDS[type(added)]
 
 
 def _comments(objects: CatalogObjects) -> Iterator[Row]:

@@ -114,7 +114,7 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
     if kind in (REGPROC, REGPROCEDURE) and (own := context.facts().routine_oid(text)) is not None:
         return named_object(context, kind, own)
     if kind is REGPROCEDURE and (signature := _SIGNATURE.fullmatch(text)):
-        types = tuple(_existing(REGTYPE, context, each).oid for each in _ARGUMENT.findall(signature[2].strip()))
+        types = tuple(existing_object(REGTYPE, context, each).oid for each in _ARGUMENT.findall(signature[2].strip()))
         oid = context.facts().function_oid(*_own_name(context, signature[1]), types)
     else:
         oid = context.facts().find(kind, *_own_name(context, text))
@@ -172,10 +172,10 @@ def object_reader(kind: SqlType, source: SqlType) -> Implementation:
     """The cast of a text or a number to a type of `REGISTERED`. Its first argument is the context."""
     if source.category is not TEXT.category:
         return lambda context, oid: named_object(context, kind, int(oid))
-    return partial(_existing, kind)
+    return partial(existing_object, kind)
 
 
-def _existing(kind: SqlType, context: _Context, text: str) -> ObjectId:
+def existing_object(kind: SqlType, context: _Context, text: str) -> ObjectId:
     found = find_object(context, kind, text)
     if found is None:
         error, message = _MISSING.get(kind, (UndefinedObjectError, '"{}" does not exist'))

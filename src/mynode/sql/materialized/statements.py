@@ -21,6 +21,7 @@ from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.execution.dependents import finish
 from mynode.sql.execution.schema_changes import when_settled
 from mynode.sql.materialized import refresh, syntax
 from mynode.sql.plan.result import Completion
@@ -101,7 +102,7 @@ def _create(statement: syntax.Create, tables: TableNames, context: ExecutionCont
         tables.skip(error.message, error.sqlstate)
         return None
     view = define_view(written, schema, tables.catalog)
-    if schema == TEMPORARY or is_temporary(schema) or uses_temporary(view):
+    if schema == TEMPORARY or is_temporary(schema) or uses_temporary(view, tables.catalog):
         raise FeatureNotSupportedError("materialized views must not use temporary tables or views")
     ids = ColumnIds()
     columns = tuple(
@@ -111,4 +112,6 @@ def _create(statement: syntax.Create, tables: TableNames, context: ExecutionCont
     as_table = ast.CreateTableAs(name, False, (), written.query, False, written.position)
     draft = table_of_query(as_table, schema, plan.ValueRows((), columns))
     table = create_table(context.transaction, replace(draft, query=view, is_populated=False))
+    finish(tables.catalog, context)
+    table = context.unrecorded_catalog().tables[table.key]
     return refresh.fill(table, context) if statement.with_data else None

@@ -26,8 +26,8 @@ from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
 from mynode.sql.engine import ParsedStatement
-from mynode.sql.execution.cascade import has_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
+from mynode.sql.execution.dependents import has_cascade
 from mynode.sql.partitions.definitions import attach, check_referenced, column_definition, detach, referring, touch
 from mynode.sql.partitions.inheritance import (
     INHERITING,
@@ -219,9 +219,9 @@ def _new_columns(done: plan.Alteration) -> Iterator[ast.ColumnDefinition | None]
         if column is None:
             yield None
         elif column.slot not in slots:
-            yield replace(column_definition(column, 0), default=None, not_null=False)
+            yield replace(column_definition(column, done.table, 0), default=None, not_null=False)
         else:
-            yield column_definition(column, 0)
+            yield column_definition(column, done.table, 0)
 
 
 def _pass_on_new_parts(
@@ -234,8 +234,12 @@ def _pass_on_new_parts(
         inherit(child.table, new, context)
         touch([child], context)  # It may have had the parts already, and must not lose them meanwhile.
         for check in table.checks:
-            own = next((own for own in child.table.checks if own.name == check.name), check)
-            if check.name in new and stored_text(own.condition, table) != stored_text(check.condition, table):
+            own = next((own for own in child.table.checks if own.name == check.name), None)
+            if (
+                own
+                and check.name in new
+                and stored_text(own.condition, child.table) != stored_text(check.condition, table)
+            ):
                 raise DuplicateObjectError(
                     f'constraint "{check.name}" for relation "{child.table.name}" already exists'
                 )

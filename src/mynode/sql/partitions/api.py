@@ -21,6 +21,7 @@ from mynode.sql.partitions.definitions import written_out as written_out
 from mynode.sql.partitions.inheritance import follow_triggers as follow_triggers
 from mynode.sql.partitions.inheritance import inherited_from as inherited_from
 from mynode.sql.partitions.inheritance import names_below as names_below
+from mynode.sql.partitions.inheritance import run_inherited as run_inherited
 from mynode.sql.partitions.references import TreeReference as TreeReference
 from mynode.sql.partitions.references import referenced_leaves as referenced_leaves
 from mynode.sql.partitions.reindex import is_twin as is_twin

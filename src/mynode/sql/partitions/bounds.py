@@ -15,7 +15,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.records import encode_record
 from mynode.relation.schema import Partition
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.index_expressions import shown_expression
+from mynode.sql.binding.index_expressions import shown_expression, shown_keys
 from mynode.sql.binding.names import built_in_prefix
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -81,7 +81,7 @@ def _value(node: ast.Expression, parent: Node, ordinal: int, context: ExecutionC
                 "cannot use column reference in partition bound expression", position=part.position
             )
     binder = Binder(Scope(), ParameterTypes({}), ColumnIds(), "partition bound")
-    bound = binder.assigned(node, parent.key_types[ordinal], parent.partitioning.keys[ordinal])
+    bound = binder.assigned(node, parent.key_types[ordinal], _key_name(parent, ordinal))
     return Compiler().values((bound,))(context)[0]
 
 
@@ -189,3 +189,7 @@ def _conditions(node: Node) -> list[str]:
         ]
         found += [_joined("OR", cases)] if cases else []
     return found
+
+
+def _key_name(parent: Node, ordinal: int) -> str:
+    return shown_keys(parent.table, parent.key_index.columns[ordinal : ordinal + 1], pretty=True)[0]

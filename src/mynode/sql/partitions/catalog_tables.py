@@ -7,11 +7,13 @@ from collections.abc import Iterable, Iterator, Mapping
 from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import InvalidParameterValueError
+from mynode.relation.definitions import Definition
 from mynode.relation.names import relation_key
 from mynode.relation.schema import Table
 from mynode.sql.binding.index_expressions import shown_keys
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.catalog.dependency_tables import named_objects
+from mynode.sql.catalog.definitions import listed
+from mynode.sql.catalog.dependency_tables import needed_by
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import HASHED_ENUMS, operator_class
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
@@ -139,7 +141,7 @@ def _partitioned(objects: CatalogObjects) -> Iterator[Row]:
                 Vector(column.ordinal + 1 for column in columns),
                 Vector(_class_of(type_, node) for type_ in types),
                 Vector(facts_of(type_).collation for type_ in types),
-                ", ".join(node.key_index.expressions) or None,
+                listed(node.key_index.expressions),
             )
 
 
@@ -149,7 +151,10 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
             yield CLASS_OID, oid, 0, CLASS_OID, parent, 0, "a"
     for node in forest(objects.catalog).values():
         for key in () if node.is_leaf else node.partitioning.keys:
-            yield from ((CLASS_OID, objects.oid_of(node.table.key), 0, *each) for each in named_objects(key, objects))
+            yield from (
+                (CLASS_OID, objects.oid_of(node.table.key), 0, *each)
+                for each in needed_by(Definition(node.table, node.partitioning, key), objects)
+            )
 
 
 FILLINGS: Final[Mapping[str, Filling]] = {

@@ -67,7 +67,7 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
     tables.need(OWNERSHIP, parent)
     _check_parent(parent, InvalidObjectDefinitionError(f'"{parent.name}" is not partitioned'))
     _check_lifetimes(tables.schema_for(statement.table), parent, "create")
-    columns = {column.name: column_definition(column, statement.position) for column in parent.columns}
+    columns = {column.name: column_definition(column, parent, statement.position) for column in parent.columns}
     seen: set[str] = set()
     for options in statement.columns:
         name, column = options.name, columns.get(options.name)
@@ -86,9 +86,11 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
     return replace(statement, columns=tuple(columns.values()))
 
 
-def column_definition(column: Column, position: int) -> ast.ColumnDefinition:
+def column_definition(column: Column, parent: Table, position: int) -> ast.ColumnDefinition:
     """A partition's definition of its parent's column. As in PostgreSQL 15, it does not inherit an identity."""
-    return like.definition_of(column, ast.LikeTable(ast.TableName(None, "", 0), ("defaults", "generated"), 0, position))
+    return like.definition_of(
+        column, parent, ast.LikeTable(ast.TableName(None, "", 0), ("defaults", "generated"), 0, position)
+    )
 
 
 def with_key(table: Table, written: ast.PartitionBy) -> Table:
@@ -109,7 +111,7 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
                 raise UndefinedColumnError(message, position=value.position)
             value = ast.StoredExpression(ast.ColumnReference(None, value.name, value.position), quoted(value.name))
         message = "functions in partition key expression must be marked IMMUTABLE"
-        text, bound = immutable(value, message, lambda node: bind_index_expression(node, table, row))
+        text, bound = immutable(value, message, lambda node: bind_index_expression(node, table, row), table)
         used = columns_in(bound)
         if not used:
             raise InvalidObjectDefinitionError("cannot use constant expression as partition key")
@@ -149,7 +151,7 @@ def check_attachment(action: ast.AttachPartition | ast.DetachPartition, parent: 
                 detail="The new partition may contain only the columns present in parent.",
             )
     for wanted in parent.columns:
-        _check_column(wanted, table)
+        _check_column(wanted, parent, table)
     for check in parent.checks:
         if all(own.name != check.name for own in table.checks):
             raise DatatypeMismatchError(f'child table is missing constraint "{check.name}"')
@@ -168,7 +170,7 @@ def _check_lifetimes(schema: str, parent: Table, verb: str) -> None:
         raise WrongObjectTypeError(f'cannot {verb} a {own} relation as partition of {other} relation "{parent.name}"')
 
 
-def _check_column(wanted: Column, table: Table) -> None:
+def _check_column(wanted: Column, parent: Table, table: Table) -> None:
     name, ordinal = wanted.name, table.ordinal_of(wanted.name)
     if ordinal is None:
         raise DatatypeMismatchError(f'child table is missing column "{name}"')
@@ -181,7 +183,7 @@ def _check_column(wanted: Column, table: Table) -> None:
         raise DatatypeMismatchError(
             f'column "{name}" in child table must {"not " * bool(own.generated)}be a generated column'
         )
-    if wanted.generated and shown_expression(table, wanted.generated) != shown_expression(table, own.generated or ""):
+    if wanted.generated and shown_expression(parent, wanted.generated) != shown_expression(table, own.generated or ""):
         raise DatatypeMismatchError(f'column "{name}" in child table has a conflicting generation expression')
 
 
@@ -262,8 +264,9 @@ def attach(table: Table, parent_table: Table, bound: ast.PartitionBound, context
     new.parent = parent
     check_free(new, parent, bound.position)
     for check in parent.table.checks:
-        own = next((own for own in table.checks if own.name == check.name), check)
-        if stored_text(own.condition, table) != stored_text(check.condition, table) or own.not_valid > check.not_valid:
+        own = next((own for own in table.checks if own.name == check.name), None)
+        is_alike = own is None or stored_text(own.condition, table) == stored_text(check.condition, parent.table)
+        if not is_alike or (own or check).not_valid > check.not_valid:
             message = f'child table "{table.name}" has different definition for check constraint "{check.name}"'
             raise DatatypeMismatchError(message)
     put_table(context.transaction, new.table)

@@ -36,7 +36,7 @@ from mynode.sql.partitions.tree import Node, ordinals_in
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.schema.alter_table import OrderedAlterTable
 from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.defining import copied_expression
+from mynode.sql.schema.defining import copied_expression, for_table
 from mynode.sql.syntax import ast
 
 INHERITING: Final = object()
@@ -177,7 +177,7 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
             _add_index(current(table, context), index, parent, context)
     constraints: list[ast.TableConstraint] = []
     for check in filter(is_missing, parent.checks):
-        condition = copied_expression(check.condition)
+        condition = copied_expression(check.condition, parent)
         constraints.append(ast.Check(check.name, condition, None, 0, check.not_valid))
     for key in filter(is_missing, parent.foreign_keys):
         own_name = None if key.name in node.table.constraint_names() else key.name
@@ -202,11 +202,12 @@ def _add_index(node: Node, index: Index, parent: Table, context: ExecutionContex
     table, ordinals = node.table, ordinals_in(node.table, parent)
     if index.is_primary and any(each.is_primary for each in indexes_of(table)):
         raise InvalidTableDefinitionError(f'multiple primary keys for table "{table.name}" are not allowed')
+    own = index.with_expressions(lambda text: for_table(text, parent, table))
     draft = replace(
-        index,
+        own,
         id=NO_ID,
         first_id=NO_ID,
-        columns=tuple(key if key.expression else replace(key, ordinal=ordinals[key.ordinal]) for key in index.columns),
+        columns=tuple(key if key.expression else replace(key, ordinal=ordinals[key.ordinal]) for key in own.columns),
         included=tuple(ordinals[ordinal] for ordinal in index.included),
         comment=None,
         constraint_comment=None,
@@ -271,7 +272,7 @@ def copy_triggers(before: Sequence[Trigger], parent: Table, below: Iterable[Node
                 trigger,
                 id=copy.id if copy else new_id(context.transaction),
                 columns=tuple(slots[slot] for slot in trigger.columns),
-                condition_columns=tuple((name, slots[slot]) for name, slot in trigger.condition_columns),
+                condition=trigger.condition and for_table(trigger.condition, parent, table),
                 enabled=copy.enabled if copy and old[trigger.id].enabled == trigger.enabled else trigger.enabled,
                 comment=copy.comment if copy else None,
             )

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Callable
 from enum import Enum
 from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Use
 from mynode.relation.names import RelationKey
-from mynode.relation.routines import Routine
 from mynode.relation.schema import Column, ForeignKey, Index, Schema, Sequence, Table, View
 from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.queries import QueryNode
@@ -215,22 +214,13 @@ class DropTable(Frozen):
     altered: tuple[Table, ...]
 
 
-DropTypes: TypeAlias = Callable[[Callable[[], Catalog]], Iterator["ChangeTypes"]]
-"""Yields the plans that drop some types and their dependents. Its argument returns the catalog after the last plan."""
-
-
 class ChangeTypes(Frozen):
-    """Stores schemas whose types changed, and the affected views, tables and routines. `tag` is the command tag."""
+    """Stores schemas whose types changed, and the affected views and tables. `tag` is the command tag."""
 
     tag: str
     schemas: tuple[Schema, ...]
     views: tuple[View, ...] = ()
     tables: tuple[AlterTable, ...] = ()
-    dropped_views: tuple[View, ...] = ()
-    drop: DropTypes | None = None
-    routines: tuple[Routine, ...] = ()
-    dropped_definitions: frozenset[Hashable] = frozenset()
-    """Their identities. Only the steps of a `drop` have any."""
 
 
 class CreateSequence(Frozen):
@@ -333,7 +323,6 @@ class Alteration(Frozen):
     Attributes:
         table: the new schema of the table, without the new `indexes`.
         others: the new schemas of other tables, whose foreign keys refer to the table.
-        dropped_views: views that use a dropped column.
         missing: the values of new columns in existing rows, by their slots.
         not_null, rules, foreign_keys: constraints that existing rows must be checked for. Columns are ordinals.
         indexes: indexes to build for new UNIQUE constraints.
@@ -346,13 +335,12 @@ class Alteration(Frozen):
         actions: in the order in which they run.
         added: the column of each ADD COLUMN before later actions changed it; None if it was skipped.
         dropped_constraints: their names, which new constraints may have again.
-        restricted: what was dropped without CASCADE. A column is the table's key with its slot, a constraint the key
-            with its name, and a sequence its `Name`.
+        restricted: what was dropped without CASCADE.
+        dropped_views: only for EXPLAIN, the views that will be dropped as dependents.
     """
 
     table: Table
     others: tuple[Table, ...]
-    dropped_views: tuple[View, ...]
     missing: tuple[tuple[int, Expression], ...]
     not_null: tuple[int, ...]
     rules: RowRules
@@ -367,7 +355,8 @@ class Alteration(Frozen):
     actions: tuple[ast.TableAlteration, ...] = ()
     added: tuple[Column | None, ...] = ()
     dropped_constraints: frozenset[str] = frozenset()
-    restricted: frozenset[Hashable] = frozenset()
+    restricted: frozenset[Use] = frozenset()
+    dropped_views: tuple[View, ...] = ()
 
     def checked_ordinals(self) -> set[int]:
         """The columns that the checks of existing rows use."""
@@ -404,7 +393,7 @@ class CreateView(Frozen):
 
 
 class DropView(Frozen):
-    """Drops views, including those that use them. `missing` are keys that do not exist, which IF EXISTS allows."""
+    """Drops views. `missing` are keys that do not exist, which IF EXISTS allows."""
 
     views: tuple[View, ...]
     missing: tuple[RelationKey, ...]
@@ -466,7 +455,6 @@ class DropSchema(Frozen):
 
     names: tuple[str, ...]
     contents: DropTable
-    types: DropTypes | None
 
 
 class ShowTables(Frozen):

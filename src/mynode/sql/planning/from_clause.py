@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from itertools import count
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_JOINED_TABLES
@@ -27,14 +28,15 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
 )
 from mynode.relation import schema as relation
+from mynode.relation.definitions import Use
 from mynode.relation.names import qualified, schema_of
 from mynode.relation.roles import SELECT
-from mynode.relation.schema import ViewUse
+from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, domain_named, resolve_type
-from mynode.sql.binding.notes import current_notes, note_columns
+from mynode.sql.binding.notes import Merged, current_notes, note_columns, note_meaning
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.binding.row_values import all_entries
@@ -63,7 +65,10 @@ from mynode.sql.plan.parts import calls_volatile, outer_columns
 from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, UNKNOWN, has_rows, record_of, with_whole_parts
+from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, record_of, with_whole_parts
+
+type Members = Sequence[tuple[object, Use | None]]
+"""As in `Notes.members`."""
 
 
 class Rows(Frozen):
@@ -209,20 +214,25 @@ class FromPlanner:
             joined = plan.LookupJoin(plan.JoinKind.INNER, results, node)
             node = plan.Project(joined, tuple(map(ColumnValue, columns)), tuple(columns))
         if any(call.type.fields for call in calls):
-            return _called(self._with_entries(node), name, reference)
+            return self._with_entries(node, name, reference)
         source = Source(name, called(node.columns, name, reference.columns), is_value=len(columns) == 1)
         return Rows(node, Scope((source,)))
 
-    def _with_entries(self, node: plan.QueryNode) -> plan.Project:
-        """The node with a column for each entry of its row values."""
-        values, notes = dict[PlanColumn, Expression](), current_notes()
-        for row in map(ColumnValue, node.columns):
-            for at, (name, value) in enumerate(all_entries(row, 0) if row.type.fields else [(row.column.name, row)]):
-                column = self._ids.column(name, value.type, nullable=True, declared=whole_type(value))
-                values[column] = value
-                if notes is not None and row.type.fields:
-                    notes.entries[column] = row.type, at
-        return plan.Project(node, tuple(values.values()), tuple(values))
+    def _with_entries(self, node: plan.QueryNode, name: str, reference: ast.FunctionTable) -> Rows:
+        """The rows of functions with a column for each entry of their row values."""
+        values, members = dict[PlanColumn, Expression](), list[tuple[object, Use | None]]()
+        for number, row in enumerate(map(ColumnValue, node.columns)):
+            entries, type_ = all_entries(row, 0) if row.type.fields else [(row.column.name, row)], row.type
+            for slot, (own, value) in zip(type_.slots if type_.origin else count(), entries, strict=False):
+                values[self._ids.column(own, value.type, nullable=True, source=name, declared=whole_type(value))] = (
+                    value
+                )
+                members.append(((number, slot), Use(type_.origin, slot) if type_.origin else None))
+        project = plan.Project(node, tuple(values.values()), tuple(values))
+        if not any(use for _, use in members):
+            return _called(project, name, reference)
+        source = Source(name, project.columns, rows_of=node.columns[0].type if len(node.columns) == 1 else None)
+        return Rows(project, Scope((as_named(source, reference, members),)))
 
     def _joined(
         self, kind: ast.JoinKind, left: plan.QueryNode, right: plan.QueryNode, condition: Expression | None
@@ -250,13 +260,13 @@ class FromPlanner:
             return self._query(*query, name, reference)
         rows = system_table(reference.table, self._tables, self._ids)
         if rows is not None:
-            columns = called(rows.columns, name, reference.columns)
-            system = system_tables()[rows.name]
-            full_name = None if reference.alias else qualified(system.schema, system.name)
-            return Rows(rows, Scope((Source(name, columns, oid=system.oid, qualified=full_name),)))
+            note_meaning(reference.table, system := system_tables()[rows.name])
+            full_name = qualified(system.schema, system.name)
+            source = Source(name, called(rows.columns, name, ()), oid=system.oid, qualified=full_name)
+            return Rows(rows, Scope((as_named(source, reference),)))
         sequence = self._tables.sequence(reference.table)
         if sequence is not None:
-            self._tables.note_named(reference.table, sequence)
+            note_meaning(reference.table, sequence)
             return self._sequence(sequence, name, reference)
         table = self._tables.find_stored(reference.table)
         self._tables.need(SELECT, table)
@@ -268,19 +278,22 @@ class FromPlanner:
             marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)
             row_key = row_key and marker
         scan = plan.Scan(table, self._ids.of_table(table, name), marker or row_key, is_locked=bool(self._locking))
-        bound = self._tables.bound(reference.table)
-        if bound is None:
-            columns = called(scan.table_columns, name, reference.columns)
-        else:
-            columns = self._as_bound(scan, bound, name, reference)
+        note_meaning(reference.table, table)
         ordinals = () if table.primary_key is None else table.primary_key.columns
         key = tuple(scan.table_columns[ordinal] for ordinal in ordinals)
-        full_name = qualified(table.schema, table.name) if reference.alias is None else None
-        if bound is not None and full_name is not None and reference.table.schema is not None:
-            full_name = qualified(reference.table.schema, reference.table.name)  # The table may have been renamed.
-        row = () if bound is None else self._row_in_view(scan.table_columns, columns, reference)
-        source = Source(name, columns, key, table.oid, row_key, full_name, marker=marker, row=row)
-        source = replace(source, is_locked=True) if scan.is_locked else source
+        full_name = qualified(table.schema, table.name)
+        source = Source(
+            name,
+            scan.table_columns,
+            key,
+            table.oid,
+            row_key,
+            full_name,
+            marker=marker,
+            is_locked=scan.is_locked,
+            rows_of=table,
+        )
+        source = as_named(source, reference)
         node = named_rows(scan, reference.table)
         if self._tables.may_have_policies:
             node = policies.visible(
@@ -289,44 +302,24 @@ class FromPlanner:
         return Rows(node, Scope((source,)))
 
     def _query(self, query: plan.QueryNode, is_view: bool, name: str, reference: ast.NamedTable) -> Rows:
-        """A view or a common table. Another view knows its columns as they were when that view was created."""
+        """A view or a common table."""
         key = self._tables.key(reference.table)
-        bound = self._tables.bound(reference.table) if is_view else None
-        schema = reference.table.schema or schema_of(key)
-        full_name = None if reference.alias else qualified(schema, reference.table.name)
-        if bound is None:
-            columns = called(query.columns, name, reference.columns)
-            if is_view:  # A client must not take its columns for those of the tables.
-                columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
-            return Rows(query, Scope((Source(name, columns, qualified=full_name),)))
-        known = [replace(query.columns[ordinal], name=written) for written, ordinal in bound.columns]
-        columns = called(known, name, reference.columns)
-        row = self._row_in_view(query.columns, columns, reference)
-        return Rows(query, Scope((Source(name, columns, qualified=full_name, row=row),)))
-
-    def _row_in_view(
-        self, current: Sequence[PlanColumn], known: Sequence[PlanColumn], reference: ast.NamedTable
-    ) -> tuple[PlanColumn, ...]:
-        row = _current_row(current, known, reference)
-        return tuple(each for each in row if each in known) if self._tables.hides_new_columns else row
+        columns, view = called(query.columns, name, ()), self._tables.view(reference.table) if is_view else None
+        if view is not None:  # A client must not take its columns for those of the tables.
+            columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
+            note_meaning(reference.table, view)
+        source = Source(name, columns, qualified=qualified(schema_of(key), reference.table.name), rows_of=view)
+        return Rows(query, Scope((as_named(source, reference),)))
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
         """The only row of a sequence: its last number, and whether that number was used."""
         self._tables.need(SELECT, access_of(sequence, self._tables.catalog))
         columns = tuple(self._ids.column(column, type_, nullable=False) for column, type_ in SEQUENCE_STATE.columns)
         arguments = ((Constant(FIRST_ID + sequence.id, OID),),)
-        return _called(plan.FunctionRows((SEQUENCE_STATE,), arguments, columns, False), name, reference)
-
-    def _as_bound(
-        self, scan: plan.Scan, bound: ViewUse, name: str, reference: ast.NamedTable
-    ) -> tuple[PlanColumn, ...]:
-        """The columns of a table under the names they had when the view was created."""
-        by_slot = {known.slot: column for known, column in zip(scan.table.columns, scan.table_columns, strict=True)}
-        known_columns = [
-            replace(by_slot.get(slot) or self._ids.column("", UNKNOWN, nullable=True), name=written)
-            for written, slot in bound.columns
-        ]
-        return tuple(column for column in called(known_columns, name, reference.columns) if column in scan.columns)
+        source = as_named(
+            Source(name, called(columns, name, ()), qualified=qualified(sequence.schema, sequence.name)), reference
+        )
+        return Rows(plan.FunctionRows((SEQUENCE_STATE,), arguments, columns, False), Scope((source,)))
 
     # --- joins --------------------------------------------------------------------------------------------------------
 
@@ -345,8 +338,6 @@ class FromPlanner:
         )
         names = _common_names(join, left.scope, right.scope)
         if names:
-            if (notes := current_notes()) is not None:
-                notes.add_join(join, tuple(name.name for name in names))
             return self._joined_by_name(join, left, right, scope, names)
         visible = {column: column for column in scope.columns()}
         scope = replace(scope, visible=tuple(visible.get(column, column) for column in both.columns()))
@@ -385,10 +376,12 @@ class FromPlanner:
         conditions: list[Expression] = []
         values: list[Expression] = []
         hidden: set[PlanColumn] = set()
+        compared: list[list[PlanColumn]] = []
         joined = {column: column for source in scope.sources for column in source.columns}
         for name in names:
             sides = [_side_column(name, left.scope, "left"), _side_column(name, right.scope, "right")]
             hidden.update(sides)
+            compared.append(sides)
             note_columns(sides)
             pair = [ColumnValue(joined.get(side, side)) for side in sides]
             conditions.append(binder.equality(ColumnValue(sides[0]), ColumnValue(sides[1]), name.position))
@@ -404,6 +397,9 @@ class FromPlanner:
                 self._ids.column(name.name, value.type, nullable=is_nullable(value), declared=whole_type(value))
             )
             computed.append(value)
+        if (notes := current_notes()) is not None:
+            pairs = zip(names, compared, merged, strict=True)
+            notes.add_join(join, tuple(Merged(name.name, sides[0], sides[1], column) for name, sides, column in pairs))
         if computed:
             new = tuple(column for column, value in zip(merged, values, strict=True) if value in computed)
             passed = tuple(ColumnValue(column) for column in node.columns)
@@ -419,15 +415,6 @@ class FromPlanner:
 def named_rows(scan: plan.Scan, name: ast.TableName) -> plan.QueryNode:
     """The rows that the name stands for. A partitioned table has none of its own, for ONLY."""
     return plan.Filter(scan, Constant(False, BOOLEAN)) if name.only and scan.table.partitioning else scan
-
-
-def _current_row(
-    columns: Sequence[PlanColumn], known: Sequence[PlanColumn], reference: ast.NamedTable
-) -> tuple[PlanColumn, ...]:
-    """The columns of a table in a view, with their current names unless the view gives them others."""
-    given = {identifier.name for identifier in reference.columns}
-    aliased = {column: column for column in known if column.name in given}
-    return tuple(aliased.get(column, column) for column in columns)
 
 
 def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
@@ -468,6 +455,35 @@ def _called(node: plan.QueryNode, name: str, reference: ast.NamedTable | ast.Der
     """The rows under this name. The reference can rename the first columns."""
     columns = called(node.columns, name, reference.columns)
     return Rows(node, Scope((Source(name, columns),)))
+
+
+def as_named(source: Source, reference: ast.NamedTable | ast.FunctionTable, members: Members | None = None) -> Source:
+    """A relation or a function as the query sees it: with its aliases, or as a stored definition knows it.
+
+    Args:
+        members: those of a function's columns.
+    """
+    known, notes = reference.known, current_notes()
+    if reference.alias is not None and (source.qualified or known):
+        source = replace(source, qualified=known.qualified if known else None)
+    if known is None and notes is None and not reference.columns:
+        return source
+    members = members or _members_of(source)
+    if notes is not None:
+        notes.members.update(zip(source.columns, members, strict=True))
+    if known is None or known.columns is None:
+        return replace(source, columns=called(source.columns, source.name, reference.columns), row=source.columns)
+    by_key = {key: column for column, (key, _) in zip(source.columns, members, strict=True)}
+    if missing := [name for name, key in known.columns if key not in by_key]:
+        raise UndefinedColumnError(f'column "{missing[0]}" of "{source.name}" no longer exists')
+    columns = tuple(by_key[key].called(name, source.name) for name, key in known.columns)
+    return replace(source, columns=columns, row=source.columns)
+
+
+def _members_of(source: Source) -> Members:
+    if isinstance(relation := source.rows_of, (Table, View)):
+        return [(slot, Use(relation.oid, slot) if relation.oid else None) for slot in relation.row_type.slots]
+    return [(column.name, None) for column in source.columns]
 
 
 def called(columns: Sequence[PlanColumn], name: str, names: Sequence[ast.Identifier]) -> tuple[PlanColumn, ...]:

@@ -25,6 +25,7 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError, WrongObjectTypeError
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, ROW_SHARE, TABLE_MODES
+from mynode.relation.dependencies import relations_below
 from mynode.relation.roles import INSERT, SELECT, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -208,7 +209,7 @@ def lock_tables(statement: ast.LockTable, tables: TableNames) -> plan.LockTables
         if view is None:
             found.append(tables.find(name))
         else:
-            found += [each for key, each in tables.catalog.tables.items() if view in tables.catalog.views_on([key])]
+            found += [each for each in relations_below(view, tables.catalog).values() if isinstance(each, Table)]
         tables.need(privilege, view or found[-1])
         if view is None and found[-1].partitioning is not None and not name.only:
             found += partitions.with_partitions(found.pop(), tables)

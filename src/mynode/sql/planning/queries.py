@@ -21,24 +21,21 @@ from typing import TYPE_CHECKING
 
 from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
-    DatatypeMismatchError,
     DuplicateAliasError,
     InvalidColumnReferenceError,
-    SqlError,
     SqlSyntaxError,
-    UndefinedFunctionError,
 )
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import common_type
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.open_types import settled
 from mynode.sql.binding.padding import as_alternatives
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.subqueries import EachRow, Pending, limited, parted, value_rows, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.whole_types import shared, whole_type
@@ -79,7 +76,6 @@ from mynode.sql.planning.select_list import (
 from mynode.sql.planning.windows import window_calls, windowed
 from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_query
 from mynode.values.casts import CastLevel
 from mynode.values.types import BIGINT, RECORD
 
@@ -90,13 +86,9 @@ else:
 
 
 class QueryPlanner:
-    """Plans the queries of one statement.
+    """Plans the queries of one statement."""
 
-    Attributes:
-        stars: the columns that each `*` in a select list means, by the position of the `*`.
-    """
-
-    __slots__ = ("_calls", "_common", "_ids", "_outer", "_parameters", "_tables", "_uses", "stars")
+    __slots__ = ("_calls", "_common", "_ids", "_outer", "_parameters", "_tables", "_uses")
 
     def __init__(
         self,
@@ -111,7 +103,6 @@ class QueryPlanner:
         self._calls = TypedCalls(parameters)
         self._ids = ids
         self._outer = outer
-        self.stars: dict[int, list[PlanColumn]] = {}
         self._common: dict[str, Callable[[], plan.QueryNode]] = {}
         self._uses = uses or WithUses(ids)
 
@@ -135,9 +126,7 @@ class QueryPlanner:
 
     def _beside(self, outer: Binder | None) -> QueryPlanner:
         """The planner for another query of the same statement."""
-        planner = QueryPlanner(self._tables, self._parameters, self._ids, outer, self._uses)
-        planner.stars = self.stars
-        return planner
+        return QueryPlanner(self._tables, self._parameters, self._ids, outer, self._uses)
 
     def _body(self, query: ast.Query) -> plan.QueryNode:
         check_locks_rows(query)
@@ -239,13 +228,9 @@ class QueryPlanner:
     def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:
         """The plan of a view's query. `name` is where it is used."""
         self._uses.count(name.position)
-        try:
-            with as_stored():
-                node = self._query_of(view, with_clauses(parse_stored_query(view.query), locking))
-        except SqlError as error:
-            error.position = None
-            raise
-        if len(node.columns) != len(view.columns):
+        planner = QueryPlanner(self._tables.in_view(view), ParameterTypes({}), self._ids, uses=self._uses)
+        node = bound(view.query, lambda query: planner.query(with_clauses(query, locking)), view)
+        if len(node.columns) != len(view.columns):  # only in an older text
             raise InvalidColumnReferenceError(
                 f'view "{view.name}" expands a row whose columns have changed', hint="Drop it and create it again."
             )
@@ -253,17 +238,6 @@ class QueryPlanner:
             column.called(known.name, view.name) for column, known in zip(node.columns, view.columns, strict=True)
         )
         return plan.Project(plan.Barrier(node) if view.is_barrier else node, tuple(map(ColumnValue, columns)), columns)
-
-    def _query_of(self, view: View, query: ast.Query) -> plan.QueryNode:
-        """A migration widens one table at a time. Meanwhile, `t = u` compares the columns that the view knows."""
-        tables = self._tables.in_view(view)
-        try:
-            return QueryPlanner(tables, ParameterTypes({}), self._ids, uses=self._uses).query(query)
-        except (UndefinedFunctionError, DatatypeMismatchError) as error:
-            if error.position is None or not tables.has_new_columns(view):  # Errors of inner views have no position.
-                raise
-        tables.hides_new_columns = True
-        return QueryPlanner(tables, ParameterTypes({}), self._ids, uses=self._uses).query(query)
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
 
@@ -280,7 +254,7 @@ class QueryPlanner:
         # All other clauses are bound before the aggregation is planned, because each of them can contain aggregates.
         binder = self.binder(scope, None)
         binder.allow_windows(select.windows)
-        outputs = self._outputs(select.items, scope, binder)
+        outputs = [output for item in select.items for output in outputs_of(item, scope, binder)]
         outputs = with_own_keys(select, outputs, scope) if select.grouping_sets else outputs
         width = len(outputs)
         outputs += key_outputs(locks)
@@ -349,16 +323,6 @@ class QueryPlanner:
         return node, replace(chosen, pending=rest).changed(
             with_results, lambda subquery: subquery.with_operands(with_results)
         )
-
-    def _outputs(self, items: Sequence[ast.SelectItem], scope: Scope, binder: Binder) -> list[Output]:
-        outputs: list[Output] = []
-        for item in items:
-            columns = outputs_of(item, scope, binder)
-            if isinstance(item, ast.Star):
-                values = [output.value for output in columns]
-                self.stars[item.position] = [value.column for value in values if isinstance(value, ColumnValue)]
-            outputs += columns
-        return outputs
 
     def _selected(
         self, node: plan.QueryNode, chosen: Selection, select: ast.Select, query: ast.Query

@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.notes import current_notes, note_columns
+from mynode.sql.binding.notes import current_notes, note_columns, note_meaning, note_row
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending, operands, parted
@@ -88,6 +88,16 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
 
     `*` can expand to many. The type of a constant like 'a' can still be UNKNOWN.
     """
+    if isinstance(item, ast.Star) or (isinstance(item.expression, ast.Field) and item.expression.name is None):
+        outputs = _expanded(item, scope, binder)
+        if current_notes() is not None:
+            note_meaning(item, [(each.name, each.value) for each in outputs])
+        return outputs
+    value = binder.bind(item.expression)
+    return [Output(item.alias or implied_name(item.expression), value, whole_type(value), item.expression)]
+
+
+def _expanded(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Output]:
     if isinstance(item, ast.Star):
         if item.table is None and not scope.sources:
             raise SqlSyntaxError("SELECT * with no tables specified is not valid", position=item.position)
@@ -98,14 +108,13 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
         binder.bare_columns.extend((column, item.position) for column in columns)
         note_columns(columns)
         return [Output(column.name, ColumnValue(column), column.whole_type) for column in columns]
-    if isinstance(item.expression, ast.Field) and item.expression.name is None:
-        return _entries(binder.row_to_take_apart(item.expression), item.position)
-    value = binder.bind(item.expression)
-    return [Output(item.alias or implied_name(item.expression), value, whole_type(value), item.expression)]
+    assert isinstance(item.expression, ast.Field)
+    return _entries(binder.row_to_take_apart(item.expression), item.position)
 
 
 def _entries(row: Expression, position: int) -> list[Output]:
-    note_columns(columns_in(row))
+    if not row.type.origin:
+        note_row(row)
     return [Output(name, entry, whole_type(entry)) for name, entry in all_entries(row, position)]
 
 

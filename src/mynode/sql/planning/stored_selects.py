@@ -7,23 +7,22 @@ from contextlib import contextmanager
 from dataclasses import replace
 
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import SqlError
-from mynode.relation.names import qualified
 from mynode.relation.schema import Table, View
+from mynode.sql.binding import bound_trees
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.bound_trees import loaded
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.session_context import as_stored
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.planning.from_clause import as_named
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_query
 
 
 def select_of(view: View) -> tuple[ast.Select, ast.NamedTable]:
     """The view's SELECT, and the only item of its FROM."""
-    match parse_stored_query(view.query).body:
+    match loaded(view.query, view).body:
         case ast.Select(sources=[ast.NamedTable() as named]) as select:
             return select, named
     return unreachable("the view selects from one table")
@@ -31,6 +30,7 @@ def select_of(view: View) -> tuple[ast.Select, ast.NamedTable]:
 
 @contextmanager
 def binding(
+    view: View,
     named: ast.NamedTable,
     table: Table,
     row: Sequence[PlanColumn],
@@ -40,23 +40,15 @@ def binding(
     *,
     is_new: bool = False,
 ) -> Iterator[Binder]:
-    """The binder for a row of the table, whose columns have the names in the stored text. `inner` is `in_view`.
+    """The binder for the parts of the view's query, over a row of its table. `inner` is `in_view`.
 
     Args:
         key, is_new: those of a row that the statement changes; see `Source`.
     """
-    use = inner.bound(named.table) or unreachable("a view knows its table")
-    by_slot = {column.slot: value for column, value in zip(table.columns, row, strict=True)}
-    names = [*(each.name for each in named.columns), *(name for name, _ in use.columns[len(named.columns) :])]
-    pairs = zip(names, use.columns, strict=True)
-    columns = tuple(replace(by_slot[slot], name=name) for name, (_, slot) in pairs if slot in by_slot)
-    full_name = None if named.alias else qualified(named.table.schema or table.schema, named.table.name)
+    name = named.alias or named.table.name
+    columns = tuple(value.called(column.name, name) for column, value in zip(table.columns, row, strict=True))
     oid = table.id and table.oid
-    source = Source(named.alias or named.table.name, columns, oid=oid, qualified=full_name, row=tuple(row))
-    source = replace(source, row_key=key if oid and not is_new else None, is_locked=True, is_new=is_new)
-    try:
-        with as_stored():
-            yield QueryPlanner(inner, ParameterTypes({}), ids).binder(Scope((source,)), "stored conditions")
-    except SqlError as error:
-        error.position = None
-        raise
+    source = Source(name, columns, oid=oid, row_key=key if oid and not is_new else None, rows_of=table)
+    source = as_named(replace(source, is_locked=True, is_new=is_new), named)
+    with bound_trees.binding(view.query):
+        yield QueryPlanner(inner, ParameterTypes({}), ids).binder(Scope((source,)), "stored conditions")

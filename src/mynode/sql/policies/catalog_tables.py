@@ -6,9 +6,10 @@ from collections.abc import Iterator
 from typing import Final
 
 from mynode.relation.catalog import FIRST_OID
+from mynode.relation.definitions import Definition
 from mynode.relation.roles import EVERYBODY
 from mynode.relation.schema import Policy, Table, View
-from mynode.sql.catalog.dependency_tables import needed_by_query
+from mynode.sql.catalog.dependency_tables import needed_by
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.relation_tables import CLASS_OID
@@ -65,7 +66,10 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for oid, table, policy in _all(objects):
         yield _POLICY_OID, oid, 0, CLASS_OID, table.oid, 0, "a"
         for condition in policy.conditions:
-            yield from ((_POLICY_OID, oid, 0, *needed) for needed in needed_by_query(condition, objects))
+            yield from (
+                (_POLICY_OID, oid, 0, *needed)
+                for needed in needed_by(Definition(table, policy, condition.query), objects)
+            )
 
 
 def _comments(objects: CatalogObjects) -> Iterator[Row]:

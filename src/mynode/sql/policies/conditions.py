@@ -9,8 +9,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import EVERYBODY, ROW_SECURITY, reached, role_with
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
-from mynode.sql.binding.dependencies import Kind, names_in
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import current_role, denied, is_restricted, role_today, table_today
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
@@ -76,21 +75,28 @@ class _Policies:
                 yield policy.name, self._bound(condition, is_today=is_today)
 
     def _bound(self, condition: View, *, is_today: bool) -> Expression:
-        table, (select, named) = self._table, select_of(condition)
+        table, catalog = self._table, self._tables.catalog
+        use_types(catalog.present if is_today and catalog.present else catalog)
+        try:
+            select, named = select_of(condition)
+        finally:
+            use_types(catalog)
         if select.where is None:
             return Constant(True, BOOLEAN)
         has_query = any(isinstance(node, ast.Query) for node in ast.walk(select.where))
         if has_query and table.key in self._tables.in_policies:
             raise InvalidObjectDefinitionError(f'infinite recursion detected in policy for relation "{table.name}"')
         reads_more = any(isinstance(node, ast.NamedTable) for node in ast.walk(select.where))
-        if is_today and (reads_more or any(name.kind is Kind.FUNCTION for name in names_in(condition.query))):
+        if is_today and (
+            reads_more or any(isinstance(node, ast.FunctionCall) and node.schema for node in ast.walk(select))
+        ):
             raise InsufficientPrivilegeError(
                 f'table "{table.name}" cannot be read AS OF SYSTEM TIME under its row-level security policies',
                 detail="A policy reads tables or calls functions, which could have allowed more in the past.",
             )
         inner = self._tables.in_view(condition)
         inner.reader, inner.in_policies = self._tables.reader, (*self._tables.in_policies, table.key)
-        with binding(named, table, self._row, inner, self._ids) as binder:
+        with binding(condition, named, table, self._row, inner, self._ids) as binder:
             bound = binder.row_filter(select.where, "POLICY")
         pending = binder.take_pending()
         self.pending += map(subquery_asking_today, pending) if is_today else pending

@@ -10,9 +10,10 @@ from mynode.relation.catalog import current_table, new_id, put_table, read_catal
 from mynode.relation.roles import EVERYBODY, OWNERSHIP
 from mynode.relation.schema import Policy, Table, View
 from mynode.sql import plan
-from mynode.sql.binding.names import TableNames, shown
+from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, role_named
 from mynode.sql.execution.context import ExecutionContext, without_rows
+from mynode.sql.execution.dependents import finish
 from mynode.sql.plan.result import Completion
 from mynode.sql.schema.views import define_view
 from mynode.sql.syntax import ast
@@ -65,6 +66,7 @@ def plan_statement(text: str) -> plan.Compiled:
                 raise DuplicateObjectError(f'policy "{new.name}" for table "{table.name}" already exists')
             policies.append(new)
         put_table(transaction, replace(table, policies=tuple(sorted(policies, key=lambda each: each.name))))
+        finish(tables.catalog, context)
         return Completion(tag, -1)
 
     return plan.Compiled(without_rows(run))
@@ -114,6 +116,5 @@ def _changed(old: Policy, written: dict[str, Any], table: Table, tables: TableNa
 def _stored(condition: ast.StoredExpression, table: Table, tables: TableNames) -> View:
     name = ast.TableName(table.schema, table.name, 0)
     select = ast.Select((), (ast.NamedTable(name, None, (), 0),), condition.expression, (), None, False, 0)
-    text = f"SELECT FROM {shown(table.key, ())} WHERE {condition.text}"
-    written = ast.CreateView(name, False, (), ast.Query(select, (), None, None, (), 0), text, 0)
+    written = ast.CreateView(name, False, (), ast.Query(select, (), None, None, (), 0), "", 0)
     return define_view(written, table.schema, tables.catalog)

@@ -9,6 +9,7 @@ folds them into the state, and the final function is an ordinary call around the
 from __future__ import annotations
 
 from collections.abc import Sequence
+from contextlib import nullcontext
 from dataclasses import replace
 from typing import Final
 
@@ -20,7 +21,7 @@ from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog
-from mynode.sql.binding.notes import current_notes
+from mynode.sql.binding.notes import current_notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import session_context
@@ -66,9 +67,10 @@ def bind_aggregate(
     values = arguments_of(choice, node, arguments, calls, catalog)
     CALLED.get([]).append((choice.routine, node))
     if (notes := current_notes()) is not None:
-        notes.routines[id(node)] = choice.routine
+        notes.add_routine(node, choice.routine)
     key = (Aggregate, choice.routine.id, session_context(), *[each.type for each in choice.types])
-    return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal in plans.
+    with taking_notes() if notes else nullcontext():  # Its functions are not those of a definition that calls it.
+        return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal.
 
 
 def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:

@@ -10,11 +10,12 @@ from typing import Final
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import AmbiguousFunctionError, SqlError
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Definition, definitions_in
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Column, Table, View
 from mynode.sql.catalog.access_tables import access_list
-from mynode.sql.catalog.dependency_tables import named_objects
+from mynode.sql.catalog.dependency_tables import needed_by
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import built_in_oid
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
@@ -157,8 +158,7 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
             continue
         yield *own, _NAMESPACE, objects.schemas[routine.schema], 0, "n"
         yield from ((*own, _PROC, FIRST_ID + part, 0, "n") for part in routine.parts)
-        for parameter in routine.parameters:
-            yield from ((*own, *needed) for needed in named_objects(parameter.default, objects))
+        yield from ((*own, *needed) for each in definitions_in(routine) for needed in needed_by(each, objects))
         for each in routine.types:
             if isinstance(each, tuple):
                 yield *own, _TYPE, _type_oid(each, objects), 0, "n"
@@ -167,6 +167,9 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
     for relation, trigger in with_pauses(all_triggers(objects.catalog)):
         yield _TRIGGER, FIRST_ID + trigger.id, _PROC, FIRST_ID + trigger.function, 0, "n"
         yield _TRIGGER, FIRST_ID + trigger.id, _CLASS, objects.oid_of(relation.key), 0, "a"
+        if trigger.condition is not None:
+            needed = needed_by(Definition(relation, trigger, trigger.condition), objects)
+            yield from ((_TRIGGER, FIRST_ID + trigger.id, *each) for each in needed)
 
 
 # --- information_schema -----------------------------------------------------------------------------------------------

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
@@ -31,8 +32,8 @@ from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
-from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.dependents import finish
 from mynode.sql.functions.late import BUILT_IN
 from mynode.sql.functions.registry import is_function, resolve_function
 from mynode.sql.routines import aggregates, settings, syntax
@@ -48,13 +49,11 @@ from mynode.sql.routines.data_types import (
 )
 from mynode.sql.routines.dependents import drop_routines
 from mynode.sql.routines.invocation import Instance, body_of
-from mynode.sql.routines.resolution import named, result_type
-from mynode.sql.routines.stored_calls import put_routine
+from mynode.sql.routines.resolution import bind_default, named, result_type
 from mynode.sql.routines.texts import signature_text
-from mynode.sql.schema.defining import for_storing
+from mynode.sql.schema.defining import defined
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
-from mynode.values.casts import CastLevel
 from mynode.values.types import RECORD, VOID
 
 _MOST_PARAMETERS: Final = 100
@@ -69,7 +68,7 @@ def change_routine(statement: syntax.RoutineChange, tables: TableNames, context:
             _create(statement, tables, context)
             return f"CREATE {kind}"
         case syntax.AlterRoutine():
-            put_routine(_altered(statement, tables, context), context)
+            put_object(context.transaction, _altered(statement, tables, context))
             return f"ALTER {kind}"
         case syntax.CommentOnRoutine():
             routine = _owned(statement.signature, statement.kind, tables)
@@ -209,7 +208,9 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         routine = replace(routine, id=old.id, owner=old.owner, grants=old.grants, comment=old.comment)
     else:
         raise DuplicateFunctionError(f'function "{name.name}" already exists with same argument types')
-    put_routine(routine, context)  # before the check of its body, which may call it
+    put_object(context.transaction, routine)  # before the check of its body, which may call it
+    finish(catalog, context)
+    routine = context.unrecorded_catalog().routines[routine.id]
     if routine.aggregation is None and settings.value_of("check_function_bodies", context) != "off":
         _check_body(routine, context)
 
@@ -247,16 +248,9 @@ def _with_default(parameter: Parameter, text: str, catalog: Catalog) -> Paramete
     if not parameter.is_input:
         raise InvalidFunctionDefinitionError("only input parameters can have default values")
 
-    def bind(node: ast.Expression) -> object:
-        if parameter.type in POLYMORPHIC:
-            return default_binder().bind(node)
-        return default_binder().of_type(
-            node, referenced_type(parameter.type, catalog).type, "DEFAULT", CastLevel.ASSIGNMENT
-        )
-
     try:
-        written = ast.StoredExpression(parse_stored_expression(text, as_written=True), text)
-        return replace(parameter, default=for_storing(written, bind))
+        tree = parse_stored_expression(text, as_written=True)
+        return replace(parameter, default=defined(tree, partial(bind_default, parameter, catalog)))
     except SqlError as error:
         error.position = None
         raise

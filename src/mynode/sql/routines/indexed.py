@@ -29,13 +29,15 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, current_table
 from mynode.relation.catalog_codec import decode_schema, encode_schema
+from mynode.relation.definitions import definitions_in, is_bound, uses_in
+from mynode.relation.dependencies import Object, object_with
 from mynode.relation.extensions import Added, Additions, Collation, Configuration, Dictionary, Extension
 from mynode.relation.index_build import create_index, drop_index
 from mynode.relation.names import PUBLIC, is_temporary, search_path, use_search_path
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import NO_ID, Index, Schema, Table, UserType
-from mynode.sql.binding.dependencies import Kind, names_in
+from mynode.sql.binding.bound_trees import loaded
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
@@ -44,6 +46,7 @@ from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.functions.late import names_of
 from mynode.sql.routines.data_types import TRIGGER
 from mynode.sql.routines.settings import WITHOUT_SESSION
+from mynode.sql.syntax import ast
 from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
 from mynode.values.time_zones import session_zone, use_session_zone, zone_named
@@ -86,13 +89,36 @@ def with_copies(index: Index, catalog: Catalog) -> Index:
     return replace(index, routine_copies=copies)
 
 
+def with_renewed_copies(index: Index, catalog: Catalog) -> Index:
+    """The index after its expressions were bound again."""
+    if not index.routine_copies:
+        return with_copies(index, catalog)
+    return replace(index, routine_copies=_renewed(index, catalog) or b"")
+
+
 def _named(index: Index, catalog: Catalog) -> list[Routine]:
     """The routines that its expressions call, also through the checks of the domains to which they cast."""
-    cast_to = {name.name for text in index.expressions for name in names_in(text) if name.kind is Kind.TYPE}
-    types = (own for schema in catalog.schemas.values() for own in schema.types if own.name in cast_to)
-    texts = (*index.expressions, *(check.condition for own in types for base in own.lineage() for check in base.checks))
-    names = (name for text in texts for name in names_in(text) if name.kind is Kind.FUNCTION)
-    return [routine for name in names for routine in catalog.overloads(name.schema, name.name)]
+    texts, found = list(index.expressions), dict[int, Routine]()
+    for text in texts:  # The list grows during the loop.
+        for each in _used_by(text, catalog):
+            if isinstance(each, Routine):
+                found[each.id] = each
+            elif isinstance(each, UserType):
+                texts += [
+                    check.condition for base in each.lineage() for check in base.checks if check.condition not in texts
+                ]
+    return list(found.values())
+
+
+def _used_by(text: str | None, catalog: Catalog) -> list[Object]:
+    """The objects that a definition uses; for an older text, the types and all overloads that it names."""
+    if text is None or is_bound(text):
+        return [found[1] for use in uses_in(text or "") if use.oid and (found := object_with(use.oid, catalog))]
+    nodes = list(ast.walk(loaded(text)))
+    calls = [(each.schema, each.name) for each in nodes if isinstance(each, ast.FunctionCall) and each.schema]
+    names = {each.name for each in nodes if isinstance(each, ast.TypeName)}
+    types = (own for schema in catalog.schemas.values() for own in schema.types if own.name in names)
+    return [*(each for call in calls for each in catalog.overloads(*call)), *types]
 
 
 def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
@@ -107,26 +133,37 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
     candidates = [*(each for each in old.routines if each.name not in names), *catalog.routines.values()]
     types: dict[int, UserType] = {}
     words = _words(*index.expressions)
+    texts: set[str | None] = {*index.expressions}
     found = 0
     while found < len(routines) + len(types):
         found = len(routines) + len(types)
         for each in routines.values():
-            words |= _words(each.body, *(parameter.default for parameter in each.parameters))
+            words |= _words(each.body)
+            texts |= {definition.text for definition in definitions_in(each)}
         for own in (base for type_ in types.values() for base in type_.lineage()):
-            words |= _words(own.default, *(check.condition for check in own.checks))
+            texts |= {own.default, *(check.condition for check in own.checks)}
+        words |= _words(*texts)
+        used = {each.oid for text in texts for each in _used_by(text, catalog)}
         parts = {part for each in routines.values() for part in each.parts}
         oids = {type_ for each in routines.values() for type_ in each.types}
         for each in candidates:
             is_named = _words(each.name) <= words  # This is true for every operator and cast.
-            if each.id in parts or (is_named and each.kind != "procedure" and each.result != TRIGGER):
+            if (
+                each.id in parts
+                or each.oid in used
+                or (is_named and each.kind != "procedure" and each.result != TRIGGER)
+            ):
                 routines[each.id] = each
         for own in (own for schema in catalog.schemas.values() for own in schema.types):
-            if _words(own.name) <= words or own.oid in oids or own.array_oid in oids:
+            if _words(own.name) <= words or own.oid in oids | used or own.array_oid in oids:
                 types[own.oid] = own
     dropped = (each for each in old.additions.extensions if catalog.additions.extension(each.name) is None)
     extensions = tuple(sorted((*catalog.additions.extensions, *dropped), key=lambda each: each.id))
     additions = replace(catalog.additions, extensions=extensions)
-    additions = additions.changed(lambda each: _anonymous(each) if _is_needed(each, words) else None)
+    added = {use.oid for text in texts for use in uses_in(text or "")}
+    additions = additions.changed(
+        lambda each: _anonymous(each) if each.id in added or _is_needed(each, words) else None
+    )
     homes = {*(each.schema for each in routines.values()), *(each.schema for each in additions.all())}
     schemas = [
         encode_schema(Schema(NO_ID, name, types=kept))
@@ -141,7 +178,8 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
 
 
 def _words(*texts: str | None) -> set[str]:
-    return {word for text in texts for word in _WORD.findall((text or "").lower())}
+    """The words of SQL texts. A bound definition has no names."""
+    return {word for text in texts if text and not is_bound(text) for word in _WORD.findall(text.lower())}
 
 
 def _is_needed(added: Added, words: set[str]) -> bool:
@@ -240,7 +278,9 @@ def _sandbox(copies: bytes, column_types: tuple[SqlType, ...]) -> Sandbox:
 def binding_index(table: Table, index: Index) -> Iterator[None]:
     """A block for binding the index. Its calls equal those of a query only if its copies equal the originals."""
     catalog, token = current_catalog(), CALLED.set([])
-    is_current = catalog.is_sandbox or _renewed(index, catalog) == index.routine_copies
+    is_current = catalog.is_sandbox or _decoded(_renewed(index, catalog) or index.routine_copies) == _decoded(
+        index.routine_copies
+    )
     try:
         use_types(catalog if is_current else sandbox_of(table, index).catalog)
         yield
@@ -267,7 +307,7 @@ def with_rebuilt_indexes(execute: Execute, before: Catalog) -> Execute:
         catalog = context.unrecorded_catalog()
         for table, index in _indexes(catalog) if catalog.version != before.version else ():
             copies = _renewed(index, catalog)
-            if index.is_ready and copies is not None and copies != index.routine_copies:
+            if index.is_ready and copies is not None and _decoded(copies) != _decoded(index.routine_copies):
                 _rebuild(table, index, replace(index.with_id(NO_ID), routine_copies=copies), context)
         return completion
 

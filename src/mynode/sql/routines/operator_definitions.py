@@ -6,9 +6,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
-    DependentObjectsError,
     DuplicateFunctionError,
     DuplicateObjectError,
     FeatureNotSupportedError,
@@ -24,8 +22,6 @@ from mynode.relation.catalog import Catalog, new_id, put_object
 from mynode.relation.names import PUBLIC, is_temporary
 from mynode.relation.roles import EXECUTE, OWNERSHIP
 from mynode.relation.routines import Parameter, Routine, TypeReference
-from mynode.relation.schema import Check, Column, UserType
-from mynode.sql.binding.dependencies import Definition, definitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.catalog.fixed_tables import built_in_oid
@@ -36,7 +32,7 @@ from mynode.sql.routines import texts
 from mynode.sql.routines.built_ins import searched
 from mynode.sql.routines.data_types import POLYMORPHIC, reference_to, referenced_type, user_type
 from mynode.sql.routines.definitions import check_needs, with_new_owner
-from mynode.sql.routines.dependents import drop_routines, notes_of
+from mynode.sql.routines.dependents import drop_routines
 from mynode.sql.routines.resolution import cast_types, named
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -172,7 +168,6 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
     if statement.verb == "create":
         new = replace(_created(statement, tables), id=new_id(context.transaction))
         put_object(context.transaction, new)
-        _check_definitions(new, tables.catalog, context.unrecorded_catalog())
         return tag
     try:
         found = _owned(statement, tables)
@@ -188,29 +183,6 @@ def change_operator(statement: OperatorChange, tables: TableNames, context: Exec
     else:
         put_object(context.transaction, replace(found, comment=statement.comment))
     return tag
-
-
-def _check_definitions(new: Routine, before: Catalog, after: Catalog) -> None:
-    """Raises `DependentObjectsError` if a definition would use the new operator or cast, or fail because of it."""
-    for definition in with_pauses(definitions(before)):
-        notes = notes_of(definition, after)
-        if notes is None:
-            is_harmed = notes_of(definition, before) is not None
-        else:
-            uses_it = any(each.id == new.id for each in notes.routines.values())
-            is_harmed = uses_it and not (new.kind == "cast" and _is_own_check_or_default(definition, before))
-        if is_harmed:
-            raise DependentObjectsError(
-                f"{texts.described(new, after)} would change the meaning of {definition}",
-                hint=f"Drop that, create the {new.kind}, then recreate what you dropped.",
-            )
-
-
-def _is_own_check_or_default(definition: Definition, catalog: Catalog) -> bool:
-    """These may start to use a cast, because pg_dump can write them before it."""
-    part = definition.part or definition.owner
-    may_precede = isinstance(part, (Check, Parameter, UserType)) or (isinstance(part, Column) and not part.generated)
-    return may_precede and has_privilege(catalog, current_role(catalog), definition.owner, OWNERSHIP)
 
 
 def _draft(statement: OperatorChange, catalog: Catalog) -> Routine:
@@ -235,7 +207,7 @@ def _owned(statement: OperatorChange, tables: TableNames) -> Routine:
     found = _existing(draft, tables.catalog)
     if found is None:
         error = UndefinedFunctionError if draft.kind == "operator" else UndefinedObjectError
-        raise error(f"{texts.described(draft, tables.catalog)} does not exist")
+        raise error(f"{texts.routine_named(draft, tables.catalog)} does not exist")
     if found.kind == "cast":
         _check_owns_type(found, tables.catalog)
     else:
@@ -248,7 +220,7 @@ def _check_owns_type(cast: Routine, catalog: Catalog) -> None:
     role = current_role(catalog)
     own = (user_type(each, catalog) for each in (cast.signature[0], cast.result) if isinstance(each, int))
     if not role.is_superuser and not any(each and has_privilege(catalog, role, each[1], OWNERSHIP) for each in own):
-        raise InsufficientPrivilegeError(f"must be owner of a type of the {texts.described(cast, catalog)}")
+        raise InsufficientPrivilegeError(f"must be owner of a type of the {texts.routine_named(cast, catalog)}")
 
 
 def _created(statement: OperatorChange, tables: TableNames) -> Routine:
@@ -264,7 +236,7 @@ def _created(statement: OperatorChange, tables: TableNames) -> Routine:
             )
     if _existing(draft, catalog) is not None:
         error = DuplicateFunctionError if draft.kind == "operator" else DuplicateObjectError
-        raise error(f"{texts.described(draft, catalog)} already exists")
+        raise error(f"{texts.routine_named(draft, catalog)} already exists")
     if statement.function is not None:
         draft = _with_function(draft, statement.function, tables)
     check_needs(tables)
@@ -290,7 +262,7 @@ def _check_cast(cast: Routine, catalog: Catalog) -> None:
         raise InvalidObjectDefinitionError("source data type and target data type are the same")
     is_through_text = (source.type in TEXTS) != (target.type in TEXTS)
     if find_cast(source.type, target.type, CastLevel.EXPLICIT) and not is_through_text:
-        raise DuplicateObjectError(f"{texts.described(cast, catalog)} already exists")
+        raise DuplicateObjectError(f"{texts.routine_named(cast, catalog)} already exists")
 
 
 def _with_function(draft: Routine, name: ast.TableName, tables: TableNames) -> Routine:

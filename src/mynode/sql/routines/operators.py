@@ -19,19 +19,21 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
 )
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import FOUND, Use
 from mynode.relation.names import INTERNAL
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.names import current_catalog, is_in_index
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.session_context import pinned
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.conversions import cast_function
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import choose, undefined_operator
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.routines.built_ins import searched
-from mynode.sql.routines.resolution import argument_types, arranged, best_among, call_of, cast_types
+from mynode.sql.routines.resolution import argument_types, arranged, best_among, call_of, cast_types, is_pinned
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import CITEXT, JSON, TEXT, UNKNOWN, SqlType, is_user_defined
@@ -43,7 +45,7 @@ _MOST_TRIED_ARGUMENTS: Final = 6
 
 def _note(routine: Routine, node: object) -> None:
     if (notes := current_notes()) is not None:
-        notes.routines[id(node)] = routine
+        notes.add_routine(node, routine)
 
 
 def _node(routine: Routine, count: int, position: int) -> ast.FunctionCall:
@@ -76,12 +78,12 @@ def bind_operator(
     """The call of a user-defined operator; None if a built-in one fits best, or none. `node` is for the notes."""
     catalog, given = current_catalog(), argument_types(operands)
     own, path = [each for each in catalog.of_kind("operator") if each.name == symbol], searched(schema)
-    if calls.pinned is None or schema == INTERNAL:
-        own = [each for each in own if each.schema in path]
+    if (uses := pinned()) is None or schema is not None:
+        own = [each for each in own if each.schema in path and is_pinned(each)]
     else:
-        own = [each for each in own if each.id in calls.pinned]
+        own = [each for each in own if Use(each.oid, FOUND) in uses]
         homes = dict.fromkeys((INTERNAL, *(each.schema for each in catalog.additions.extensions)))
-        path = [*(each.schema for each in own), *homes] if schema is None else path
+        path = [*(each.schema for each in own), *homes]
     written = ast.FunctionCall(symbol, (), False, False, None, (), position, schema=schema)
     best = best_among(own, written, given, catalog, path)
     if all(each.routine.id == NO_ID for each in best):
@@ -92,6 +94,8 @@ def bind_operator(
     if is_in_index():
         raise FeatureNotSupportedError("an index cannot use a user-defined operator", position=position)
     _note(choice.routine, node or choice.routine)
+    if schema is None and (notes := current_notes()) is not None:
+        notes.found.append(choice.routine)
     pairs = zip(operands, map(choice.wanted, choice.ordinals), strict=True)
     return _called(
         choice.routine, [calls.coerced(*pair, CastLevel.IMPLICIT, position) for pair in pairs], calls, catalog
@@ -103,7 +107,7 @@ def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[
     catalog, candidates = current_catalog(), dict[Function, Routine]()
     schema = schema if schema in catalog.schemas else None
     for routine in catalog.of_kind("operator"):
-        is_named = routine.name == symbol and schema in (None, routine.schema)
+        is_named = routine.name == symbol and schema in (None, routine.schema) and is_pinned(routine)
         if is_named and (choice := arranged(routine, _node(routine, len(types), 0), types, catalog)):
             candidates[Function(symbol, tuple(map(choice.wanted, choice.ordinals)), UNKNOWN, unreachable)] = routine
     known = next((each for each in types if each is not UNKNOWN), UNKNOWN)
@@ -142,7 +146,7 @@ def _casts_from(source: SqlType, level: CastLevel, catalog: Catalog) -> Iterator
     allowed = list(LEVELS)[: list(LEVELS.values()).index(level) + 1]
     for cast in catalog.of_kind("cast"):
         given, target = cast_types(cast, catalog)
-        if cast.body in allowed and given is source:
+        if cast.body in allowed and given is source and is_pinned(cast):
             yield cast, target
 
 

@@ -25,15 +25,16 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     InvalidSchemaNameError,
-    SqlError,
     UndefinedFunctionError,
     WrongObjectTypeError,
 )
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Use
 from mynode.relation.names import INTERNAL, TEMPORARY
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID, UserType
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
@@ -42,7 +43,7 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.session_context import pinned
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.whole_types import returning, whole_type
@@ -69,7 +70,6 @@ from mynode.sql.routines.data_types import (
 from mynode.sql.routines.inferred_volatility import with_inferred_volatility
 from mynode.sql.routines.invocation import Instance
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.parser.calls import listed_elements
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.records import Record
@@ -258,7 +258,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     if node.schema not in (None, TEMPORARY, *catalog.schemas):
         raise InvalidSchemaNameError(f'schema "{node.schema}" does not exist', position=node.position)
     choice = _best(node, given, catalog, kind)
-    if choice is None and node.routine:  # A column has changed its type.
+    if choice is None and node.routine and pinned() is None:  # In an older text, a column has changed its type.
         return chosen(replace(node, routine=None), given, catalog, kind)
     if choice is None:
         is_known = is_function(node.name, node.schema) or (node.schema is None and is_aggregate(node.name))
@@ -339,9 +339,14 @@ def _fits(catalog: Catalog, given: SqlType, wanted: SqlType) -> bool:
     return find_cast(source, target, CastLevel.IMPLICIT) is not None or has_implicit_cast(source, target, catalog)
 
 
+def is_pinned(routine: Routine) -> bool:
+    """Whether an operator or a cast may be used. A stored definition sees only those that it used at first."""
+    return (uses := pinned()) is None or Use(routine.oid) in uses
+
+
 def has_implicit_cast(source: SqlType, target: SqlType, catalog: Catalog) -> bool:
     """Whether a user has defined such a cast."""
-    casts = (each for each in catalog.of_kind("cast") if each.body == "i")
+    casts = (each for each in catalog.of_kind("cast") if each.body == "i" and is_pinned(each))
     return any((source, target) == cast_types(each, catalog) for each in casts)
 
 
@@ -486,13 +491,18 @@ def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) 
     return {family: type_ for family, type_ in found.items() if type_ is not UNKNOWN}
 
 
+def bind_default(parameter: Parameter, catalog: Catalog, node: ast.Expression) -> Expression:
+    """The default of a parameter. Raises `SqlError`."""
+    if parameter.type in POLYMORPHIC:
+        return default_binder().bind(node)
+    type_ = referenced_type(parameter.type, catalog).type
+    return default_binder().of_type(node, type_, "DEFAULT", CastLevel.ASSIGNMENT)
+
+
 def _default(parameter: Parameter) -> Expression:
+    text = parameter.default or unreachable("it has a default")
     try:
-        with as_stored():
-            return default_binder().bind(parse_stored_expression(parameter.default or "NULL"))
-    except SqlError as error:
-        error.position = None
-        raise
+        return bound(text, partial(bind_default, parameter, current_catalog()))
     except RecursionError:  # CREATE OR REPLACE can make a default call its own function.
         raise DatatypeMismatchError(f'the default of parameter "{parameter.name}" refers to itself') from None
 
@@ -512,7 +522,7 @@ def call_of(
     """The call with one argument for each input of the routine."""
     routine, values = choice.routine, arguments_of(choice, node, arguments, calls, catalog)
     if (notes := current_notes()) is not None:
-        notes.routines[id(node)] = routine
+        notes.add_routine(node, routine)
     else:  # The parts of its body must not enter the notes.
         routine = with_inferred_volatility(routine, choice.types, catalog)
     CALLED.get([]).append((routine, node))

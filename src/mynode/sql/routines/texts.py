@@ -3,26 +3,23 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
+from functools import partial
 from itertools import count
 from typing import Final
 
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import search_path
+from mynode.relation.names import is_temporary, search_path
 from mynode.relation.routines import BUILT_IN_TRIGGERS, Aggregation, Parameter, Routine, Trigger
 from mynode.relation.schema import Table, View
-from mynode.sql.binding.definition_text import ExpressionPrinter, expression_text, laid_out
-from mynode.sql.binding.names import shown, user_type_with_schema
-from mynode.sql.binding.notes import taking_notes
-from mynode.sql.binding.session_context import as_stored
-from mynode.sql.binding.stored_expressions import default_binder
-from mynode.sql.plan.expressions import ColumnValue
+from mynode.sql.binding.definition_text import expression_text
+from mynode.sql.binding.names import shown
+from mynode.sql.binding.stored_expressions import bind_when, default_binder
+from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.functions.registry import is_aggregate, is_function
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.routines.built_ins import is_visible
-from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import type_text
-from mynode.sql.syntax import ast
-from mynode.sql.syntax.editing import edited
 from mynode.sql.syntax.keywords import quoted, string_literal
-from mynode.sql.syntax.parser import parse_stored_expression
 
 _MODES: Final = {"i": "IN ", "o": "OUT ", "b": "INOUT ", "v": "VARIADIC ", "t": ""}
 
@@ -31,6 +28,15 @@ def name_text(routine: Routine, catalog: Catalog) -> str:
     """The name, with its schema unless the search path finds the routine."""
     is_found = is_visible(routine, catalog) if routine.is_called else routine.schema in search_path()
     return quoted(routine.name) if is_found else f"{quoted(routine.schema)}.{quoted(routine.name)}"
+
+
+def called_name(routine: Routine, catalog: Catalog) -> str:
+    """The name in a printed call. It has its schema if the search path could find anything else of that name."""
+    homes = {schema for schema in search_path() if catalog.overloads(schema, routine.name) and not is_temporary(schema)}
+    is_alone = homes == {routine.schema} and not (
+        is_function(routine.name) or is_aggregate(routine.name) or routine.name in WINDOW_FUNCTIONS
+    )
+    return f"{quote_identifier(routine.schema)}." * (not is_alone) + quote_identifier(routine.name)
 
 
 def signature_text(routine: Routine, catalog: Catalog) -> str:
@@ -55,21 +61,8 @@ def _parameters(parameters: Iterable[Parameter], catalog: Catalog, *, shows_in: 
 
 
 def default_text(parameter: Parameter) -> str | None:
-    """The parameter's default. Built-in types have their schema only if they are hidden."""
-    if (text := parameter.default) is None:
-        return None
-    nodes = list(ast.walk(parse_stored_expression(text)))
-    if any(isinstance(node, ast.FunctionCall) and node.routine for node in nodes):
-        return expression_text(text, default_binder().bind)  # Casts take the place of the routine's id.
-    names = [node for node in nodes if isinstance(node, ast.TypeName)]
-    plain = {
-        name.position: name.name
-        for name in names
-        if text.endswith("pg_catalog.", 0, name.position - 1)
-        and not user_type_with_schema(ast.TypeName(name.name, (), 0))
-        and " " not in name.name
-    }
-    return edited(text, plain)
+    """The parameter's default."""
+    return parameter.default and expression_text(parameter.default, default_binder().bind)
 
 
 def result_text(routine: Routine, catalog: Catalog) -> str | None:
@@ -144,30 +137,16 @@ def action_text(trigger: Trigger, catalog: Catalog) -> str:
 
 
 def condition_text(trigger: Trigger, relation: Table | View, *, pretty: bool = False) -> str | None:
-    """The condition of WHEN with the current names of its columns."""
-    if trigger.condition is None:
-        return None
-    tree = parse_stored_expression(trigger.condition)
-    with taking_notes() as notes, as_stored():
-        bind_condition(trigger, relation, tree)
-    names = {name: _column_names(relation)[slot] for name, slot in trigger.condition_columns}
-
-    class Printer(ExpressionPrinter):
-        def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
-            if isinstance(node, ast.ColumnReference) and node.table is not None:
-                return f"{node.table}.{quoted(names.get(node.column, node.column))}"
-            if isinstance(node, ast.Field) and isinstance(value := notes.bound(node), ColumnValue):
-                return f"{value.column.source}.{quoted(names.get(value.column.name, value.column.name))}"
-            return super().column(node)
-
-    return laid_out(Printer(trigger.condition, notes, pretty=pretty).piece(tree).text)
+    """The condition of WHEN."""
+    table = (relation if isinstance(relation, Table) else relation.as_table).with_trigger(trigger)
+    return trigger.condition and expression_text(trigger.condition, partial(bind_when, table), table, pretty=pretty)
 
 
 def _column_names(relation: Table | View) -> dict[int, str]:
     return {column.slot: column.name for column in relation.columns} if isinstance(relation, Table) else {}
 
 
-def described(routine: Routine, catalog: Catalog) -> str:
+def routine_named(routine: Routine, catalog: Catalog) -> str:
     """The routine as messages name it."""
     types = [type_text(each, catalog) for each in routine.signature]
     if routine.kind == "cast":

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -21,15 +22,15 @@ from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
-from mynode.sql.binding.notes import taking_notes
 from mynode.sql.binding.privileges import current_role
+from mynode.sql.binding.stored_expressions import bind_when
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.execution.dependents import finish
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.routines import syntax
-from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import TRIGGER
 from mynode.sql.routines.definitions import check_needs, find_routine
-from mynode.sql.schema.defining import for_storing
+from mynode.sql.schema.defining import defined
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 
@@ -77,6 +78,7 @@ def change_trigger(statement: syntax.TriggerChange, tables: TableNames, context:
     put_object(context.transaction, replace(relation, triggers=in_order))
     if isinstance(before, Table) and (before.partitioning or before.partition) and not name.only:
         partitions.follow_triggers(before, context)
+    finish(tables.catalog, context)
     return tag
 
 
@@ -174,12 +176,11 @@ def _check_transition_tables(trigger: Trigger, relation: Table | View, *, has_co
 
 
 def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trigger:
-    """The trigger with its checked condition, and with the columns that this names."""
+    """The trigger with its checked condition."""
+    table = relation if isinstance(relation, Table) else relation.as_table
     try:
-        tree = parse_stored_expression(text, as_written=True)
-        with taking_notes() as notes:
-            condition, old, new = bind_condition(trigger, relation, tree)
-        text = for_storing(ast.StoredExpression(tree, text), lambda node: bind_condition(trigger, relation, node))
+        condition, old, new = bind_when(table, tree := parse_stored_expression(text, as_written=True))
+        text = defined(tree, partial(bind_when, table), table)
     except SqlError as error:
         error.position = None
         raise
@@ -194,6 +195,4 @@ def _with_condition(trigger: Trigger, text: str, relation: Table | View) -> Trig
         column.generated and value in used for column, value in zip(stored, new, strict=False)
     ):
         raise InvalidObjectDefinitionError("BEFORE trigger's WHEN condition cannot reference NEW generated columns")
-    names = {column.name for column in notes.columns}
-    named = tuple((column.name, column.slot) for column in stored if column.name in names)
-    return replace(trigger, condition=text, condition_columns=named)
+    return replace(trigger, condition=text)

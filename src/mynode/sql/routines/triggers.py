@@ -19,16 +19,17 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import Identity, identity
 from mynode.relation.routines import BUILT_IN_TRIGGERS, SUPPRESS_REDUNDANT, Trigger
 from mynode.relation.schema import Table
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
+from mynode.sql.binding.stored_expressions import bind_when
 from mynode.sql.catalog.objects import objects_of
 from mynode.sql.execution.acting import as_before
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.routines.activation import running_in
-from mynode.sql.routines.conditions import bind_condition
 from mynode.sql.routines.data_types import DataType, plans_of, rows_of
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.events import FOREIGN_KEYS, Handler
@@ -58,7 +59,7 @@ class _Ready:
         self.condition: RowsFunction | None = None
         if trigger.condition is not None:
             use_types(catalog)
-            condition, old, new = bind_condition(trigger, table)
+            condition, old, new = bound(trigger.condition, partial(bind_when, table), table.with_trigger(trigger))
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
         self._function: Instance | Callable[[Row], Row] | None = None

@@ -17,7 +17,9 @@ from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
-from mynode.sql.schema.defining import with_stored_default
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.stored_expressions import bind_default
+from mynode.sql.schema.defining import for_storing
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.views import checked, with_options
 from mynode.sql.syntax import ast
@@ -70,9 +72,9 @@ def alter_relation(statement: ast.AlterRelation, tables: TableNames) -> plan.Mov
 def _with_default(view: View, action: ast.SetDefault) -> View:
     table, columns = view.as_table, list(view.columns)
     ordinal = find_column(table, action.column.name, action.column.position)
-    text = None
+    own, text = columns[ordinal], None
     if action.default is not None:
-        text = with_stored_default(table.columns[ordinal], action.default).default or "NULL"
+        text = for_storing(action.default, lambda node: bind_default(node, own.type, own.name, ColumnIds()))
     columns[ordinal] = replace(columns[ordinal], default=text)
     return replace(view, columns=tuple(columns))
 

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from typing import Final, assert_never
@@ -24,6 +24,8 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
+from mynode.relation.definitions import KEY, READ, Use
+from mynode.relation.dependencies import dependents_on
 from mynode.relation.names import RelationKey
 from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
@@ -36,22 +38,23 @@ from mynode.relation.schema import (
     PrimaryKey,
     Sequence,
     Table,
-    View,
 )
 from mynode.sql import plan
-from mynode.sql.binding.dependencies import Name
+from mynode.sql.binding import late
+from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.late import partitions, ranges
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
-from mynode.sql.catalog.definitions import columns_in, columns_of
+from mynode.sql.binding.whole_types import whole_of
+from mynode.sql.catalog.definitions import columns_of
 from mynode.sql.plan.expressions import ColumnValue, Expression, is_volatile
 from mynode.sql.schema.column_types import (
     check_new_identity,
     computes_alike,
     converted,
     keeps_values,
-    refuse_viewed,
+    with_own_definitions,
     with_type,
 )
 from mynode.sql.schema.constraint_names import default_names
@@ -64,11 +67,10 @@ from mynode.sql.schema.generated import (
     with_generated,
     without_expression,
 )
-from mynode.sql.schema.indexes import change_expressions, unique_index
+from mynode.sql.schema.indexes import unique_index
 from mynode.sql.schema.known_conditions import never_null
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.operator_classes import with_checked_classes
-from mynode.sql.schema.renaming import rename_column
 from mynode.sql.schema.sequences import (
     changed_sequence,
     numbered,
@@ -77,7 +79,6 @@ from mynode.sql.schema.sequences import (
     without_defaults,
 )
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
-from mynode.sql.schema.views import needs_key, uses_column
 from mynode.sql.syntax import ast
 from mynode.values.types import holds_the_same
 
@@ -154,7 +155,6 @@ class _Alteration:
         self._ids = ids
         self._table = table
         self._others: dict[RelationKey, Table] = {}
-        self._dropped_views: dict[RelationKey, View] = {}
         self._missing: dict[int, Expression] = {}
         self._not_null: set[int] = set()
         self._checks: list[str] = []
@@ -177,7 +177,9 @@ class _Alteration:
                 dropped = dict.fromkeys(_parts(table) - _parts(self._table), action.cascade) | dropped
         self._drop_defaults()
         table = self._table
-        rules = row_rules(table, self._ids)
+        rules = row_rules(
+            replace(table, checks=tuple(each for each in table.checks if each.name in self._checks)), self._ids
+        )
         rewrite = self._rewrite() if self._rewrites else None
         for index in table.indexes:
             if index.is_exclusion and self._values:
@@ -188,7 +190,6 @@ class _Alteration:
             plan.Alteration(
                 table,
                 tuple(self._others.values()),
-                tuple(self._dropped_views.values()),
                 () if self._rewrites else tuple(self._missing.items()),
                 self._maybe_null(),
                 self._to_run(rules),
@@ -203,10 +204,20 @@ class _Alteration:
                 actions,
                 tuple(self._added),
                 frozenset(part for part in dropped if isinstance(part, str)),
-                frozenset((table.key, part) for part, cascade in dropped.items() if not cascade)
-                | {Name.of(sequence.key) for sequence, cascade in self._dropped_sequences if not cascade},
+                frozenset(self._restricted(dropped)),
             ),
         )
+
+    def _restricted(self, dropped: Mapping[int | str, bool]) -> Iterator[Use]:
+        """What the actions without CASCADE have dropped. `dropped` tells for slots and constraints if theirs has it."""
+        table = self._before
+        for part in (part for part, cascade in dropped.items() if not cascade):
+            if isinstance(part, int):
+                yield Use(table.oid, part)
+            elif table.primary_key is not None and part == table.primary_key.name:
+                yield Use(table.oid, KEY)
+        for sequence in (sequence for sequence, cascade in self._dropped_sequences if not cascade):
+            yield from (Use(sequence.oid), Use(sequence.oid, READ))
 
     def _maybe_null(self) -> tuple[int, ...]:
         """The ordinals of the columns that become NOT NULL, except those that are known to have no NULL."""
@@ -331,11 +342,6 @@ class _Alteration:
         self._drop_generated(dropped, action)
         table = self._table
         dropped = find_column(table, name, action.column.position)  # It may have moved.
-        self._drop_views(
-            lambda view: uses_column(view, self._before, table.columns[dropped], self._tables.catalog),
-            f"column {name} of table {shown(table.key)}",
-            cascade=action.cascade,
-        )
         slot = table.columns[dropped].slot
         sequences = self._tables.catalog.owned_by((table.key,))
         owned = [sequence for sequence in sequences if sequence.belongs_to == (table.key, slot)]
@@ -383,7 +389,7 @@ class _Alteration:
                 if dropped not in columns_of(table, index)
             ]
 
-        kept_checks = [check for check in table.checks if dropped not in columns_in(check.condition, table)]
+        kept_checks = [check for check in table.checks if dropped not in own_columns(check.condition, table)]
         key = table.primary_key
         if key is not None and dropped in key.columns:
             key = None
@@ -465,19 +471,22 @@ class _Alteration:
     def _set_type(self, action: ast.SetType) -> None:
         ordinal = self._ordinal(action.column)
         column = self._table.columns[ordinal]
-        refuse_viewed(column, self._before, self._tables.catalog, action.column.position)
         refuse_type_change(self._table, ordinal, action)
         changed = with_type(column, action, self._ids)
+        if dependents_on({use := Use(self._table.oid, column.slot)}, self._tables.catalog):
+            keeps_type = changed.type.oid == column.type.oid
+            late.cascade.refuse_type_change(use, column.name, self._tables.catalog, keeps_type=keeps_type)
+        self._change_column(ordinal, changed)
+        if whole_of(changed.type, changed.domain).identity != whole_of(column.type, column.domain).identity:
+            self._table = with_own_definitions(self._table, ordinal, self._tables.catalog)
         self._checks += [changed.domain.name] if changed.domain else []
         has_old_values = column.slot not in self._missing and column.slot not in self._values  # USING reads those.
         is_widening = (action.using is None or has_old_values) and keeps_values(action, column, changed)
         checks = [check for check in self._table.checks if not check.not_valid]
         if is_widening and computes_alike(column.type, changed.type):
-            self._change_column(ordinal, changed)
             return
         if is_widening and not self._is_in_an_index_expression(ordinal):
-            self._checks += [check.name for check in checks if ordinal in columns_in(check.condition, self._table)]
-            self._change_column(ordinal, changed)
+            self._checks += [check.name for check in checks if ordinal in own_columns(check.condition, self._table)]
             return
         before = [column.slot for column in self._before.columns]
         values = dict(zip(before, self._columns_before, strict=True))
@@ -487,7 +496,6 @@ class _Alteration:
         )
         self._foreign_keys += () if is_widening else self._references_of(ordinal, changed, action.column.position)
         self._checks += [check.name for check in checks]
-        self._change_column(ordinal, changed)
         self._rewrites = True
         additions = self._tables.catalog.additions
         indexes = tuple(
@@ -498,7 +506,7 @@ class _Alteration:
 
     def _is_in_an_index_expression(self, ordinal: int) -> bool:
         texts = (text for index in self._table.indexes for text in index.expressions)
-        return any(ordinal in columns_in(text, self._table) for text in texts)
+        return any(ordinal in own_columns(text, self._table) for text in texts)
 
     def _references_of(self, ordinal: int, changed: Column, at: int) -> Iterator[str]:
         """The names of the table's foreign keys that must be checked when a column changes its type.
@@ -542,7 +550,6 @@ class _Alteration:
             return replace(foreign_key, referenced=names)
 
         self._change_references(renamed)
-        self._table = change_expressions(self._table, lambda text: rename_column(text, old, new))
         self._change_column(ordinal, replace(self._table.columns[ordinal], name=new))
 
     # --- constraints --------------------------------------------------------------------------------------------------
@@ -690,10 +697,6 @@ class _Alteration:
             self._table = replace(table, primary_key=None) if is_key else replace(table, indexes=indexes)
             what = f"constraint {name} on table {shown(table.key)}"
             self._drop_references(what, cascade=action.cascade)
-            if is_key:
-                self._drop_views(
-                    lambda view: needs_key(view, self._before, self._tables.catalog), what, cascade=action.cascade
-                )
             self._rewrites |= is_key
             return
         checks = tuple(check for check in table.checks if check.name != name)
@@ -782,14 +785,3 @@ class _Alteration:
         if constraints and not cascade:
             raise still_needed(what, [f"{constraint} depends on {what}" for constraint in constraints], hint)
         self._tables.cascade(constraints)
-
-    def _drop_views(self, depends: Callable[[View], bool], what: str, *, cascade: bool) -> None:
-        """Drop the views that use a dropped part of the table. Raises `DependentObjectsError` without `cascade`."""
-        catalog = self._tables.catalog
-        left = (view for key, view in sorted(catalog.views.items()) if key not in self._dropped_views)
-        using = [view for view in left if view.uses_any((self._before.key,)) and depends(view)]
-        if using and not cascade:
-            raise still_needed(what, [f"view {shown(view.key)} depends on {what}" for view in using])
-        dropped = (*using, *catalog.views_on([view.key for view in using]))
-        self._dropped_views.update((view.key, view) for view in dropped)
-        self._tables.cascade([f"view {shown(view.key)}" for view in dropped])

@@ -4,24 +4,26 @@ from __future__ import annotations
 
 from collections import abc
 from dataclasses import replace
+from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
-    FeatureNotSupportedError,
     InvalidParameterValueError,
     PrerequisiteStateError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.schema import Column, Identity, Sequence, Table
+from mynode.relation.definitions import OWN, Definition, Use, uses_in, with_definitions
+from mynode.relation.schema import Check, Column, Identity, Index, Sequence, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.names import domain_named, resolve_column_type, shown
+from mynode.sql.binding.late import definitions, routines
+from mynode.sql.binding.names import domain_named, resolve_column_type
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
-from mynode.sql.binding.stored_expressions import default_of
+from mynode.sql.binding.stored_expressions import bind_default, default_of
 from mynode.sql.plan.expressions import Expression, PlanColumn
-from mynode.sql.schema.views import uses_column
+from mynode.sql.schema.defining import redefined
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST, CastLevel
 from mynode.values.types import (
@@ -53,6 +55,9 @@ def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
             )
         return replace(changed, sequence=column.sequence and _as_wide(column.sequence, changed))
     try:
+        if changed.default is not None and changed.type.base is not column.type.base:
+            bind = partial(bind_default, type_=changed.type, column_name=changed.name, ids=ids)
+            changed = replace(changed, default=redefined(changed.default, bind))
         default_of(changed, ids)
     except DatatypeMismatchError:
         raise DatatypeMismatchError(
@@ -60,6 +65,25 @@ def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
             position=action.column.position,
         ) from None
     return changed
+
+
+def with_own_definitions(table: Table, ordinal: int, catalog: Catalog) -> Table:
+    """The table after a column has got another type. Its checks, indexes and own expression are bound again."""
+
+    def again(definition: Definition) -> str:
+        column, part = table.columns[ordinal], definition.part
+        is_own = isinstance(part, Column) and part.generated and part.slot == column.slot
+        if not is_own and not (isinstance(part, (Check, Index)) and Use(OWN, column.slot) in uses_in(definition.text)):
+            return definition.text
+        return redefined(definition.text, definitions.binder_of(definition, catalog), table)
+
+    new = with_definitions(table, again)
+    indexes = zip(table.indexes, new.indexes, strict=True)
+    renewed = (
+        now if now == old or not catalog.routines else routines.with_renewed_copies(now, catalog)
+        for old, now in indexes
+    )
+    return replace(new, indexes=tuple(renewed))
 
 
 def _as_wide(sequence: Sequence, column: Column) -> Sequence:
@@ -151,14 +175,3 @@ def converted(
     raise DatatypeMismatchError(
         f"{what} cannot be cast automatically to type {changed.type}", position=position, hint=hint
     )
-
-
-def refuse_viewed(column: Column, table: Table, catalog: Catalog, position: int) -> None:
-    """Raises `FeatureNotSupportedError` if a view uses the column."""
-    for key, view in sorted(catalog.views.items()):
-        if view.uses_any((table.key,)) and uses_column(view, table, column, catalog):
-            raise FeatureNotSupportedError(
-                "cannot alter type of a column used by a view or rule",
-                detail=f'view {shown(key)} depends on column "{column.name}"',
-                position=position,
-            )

@@ -1,135 +1,404 @@
-"""The text that the catalog stores for a definition. It means the same in every session.
+"""Turns the syntax tree of a new definition into the document that the catalog stores (`binding.bound_trees`).
 
-    written in Tokyo     at > '1 June 2026' AND state <> 'lost'::state AND nextval('counter') > 0
-    stored               at > '2026-05-31 15:00:00+00'::timestamp with time zone AND state <> 'lost'::shop.state
-                             AND nextval('public.counter'::regclass) > 0
+    written in Tokyo     at > '1 June 2026' AND state <> 'lost' AND nextval('counter') > 0
+    stored               <column 2> > '2026-05-31 15:00:00+00'::timestamptz AND <column 5> <> <label 3 of type 16390>
+                             AND pg_catalog.nextval(<relation 16402>::regclass) > 0
 
-Only the constants and names that depend on the session are replaced. Storing the printed form
-(`binding.definition_text`) would also work, but then a mistake in printing would change what tables accept.
-
-Every call of a routine gets its schema, so a stored call without one always means a built-in function.
-
-A constant such as `'today'` gets its type here and its value when the statement runs (`execution.dependents`), because
-planning has no clock.
+The tree is bound once, and the binder's `Notes` tell what each name has meant. Planning has no clock, and does not see
+the relations that its own statement creates. So constants such as `'today'` or a `regclass` stay open until the end of
+the statement (`schema.open_constants`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterator
+from collections.abc import Callable, Iterator
 from dataclasses import replace
-from typing import Final
+from typing import Any, Final
 
-from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import InvalidNameError, UndefinedTableError
-from mynode.relation.names import RelationKey, real_schema, relation_key, search_path
-from mynode.relation.schema import Column
-from mynode.sql.binding.dependencies import Kind, Name
-from mynode.sql.binding.late import collations
-from mynode.sql.binding.names import STAND_INS, can_be_hidden, current_catalog, schema_of_type, stored_name
+from msgspec import Struct, structs
+
+from mynode.base.sql_errors import SqlError
+from mynode.relation.definitions import FOUND, KEY, LAYOUT, OWN, READ, Use, document_of, with_uses
+from mynode.relation.extensions import Added
+from mynode.relation.names import INTERNAL, full_path, qualified, real_schema
+from mynode.relation.routines import Routine
+from mynode.relation.schema import FIRST_OID, Column, Sequence, Table, View
+from mynode.sql.binding.bound_trees import Entries, Link, Open, Spelled, SpelledRow, binding, encoded, loaded
+from mynode.sql.binding.column_names import implied_name
+from mynode.sql.binding.late import collations, text_search
+from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import Notes, taking_notes
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.session_context import as_stored, without_search_path
 from mynode.sql.binding.stored_expressions import bind_default
 from mynode.sql.catalog.objects import objects_of
-from mynode.sql.functions.object_names import read_name
-from mynode.sql.plan.expressions import Constant, Expression
+from mynode.sql.functions.late import current_additions
+from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.editing import edited
-from mynode.sql.syntax.keywords import quoted, string_literal
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.sql.syntax.references import relation_argument
+from mynode.values.records import Record
 from mynode.values.text import format_text
-from mynode.values.types import REGCLASS, SEARCH_NAMES, Category, SqlType, Value
+from mynode.values.types import (
+    REGCLASS,
+    REGDICTIONARY,
+    REGISTERED,
+    SEARCH_NAMES,
+    TEXT,
+    Category,
+    SqlType,
+    Value,
+    extension_of,
+    is_user_defined,
+    uncollated,
+)
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
+_OPERATORS: Final = (ast.Unary, ast.Binary, ast.Like, ast.ArrayComparison, ast.QuantifiedComparison)
+_changed: Final = structs.replace
+"""Like `replace`, for nodes that get links in place of their texts and numbers."""
 
 
-def for_storing(
-    written: ast.StoredExpression, bind: Callable[[ast.Expression], object], new: Container[RelationKey] = ()
-) -> str:
-    """The text to store for an expression. Raises the errors of `bind`, and `UndefinedTableError`.
+def defined(tree: object, bind: Callable[[Any], object], table: Table | None = None) -> str:
+    """The document for an expression, a query or the statements of a body. Raises the errors of `bind`.
 
     Args:
-        new: the relations that the statement creates, which the expression may name.
+        table: for an expression over a table's row, the table.
     """
-    bind(written.expression)  # Only this tree has positions in the statement, for errors.
-    tree = parse_stored_expression(written.text, as_written=not written.is_copy)
     with taking_notes() as notes:
         bind(tree)
-    return edited(written.text, dict(fixed_parts(tree, notes, new)))
+    linker = _Linker(notes, table)
+    text = encoded(linker.root(tree), linker.uses, is_older=by_older_rules())
+    if linker.is_complete:  # A name that was missed must fail now, and not mean something else later.
+        with binding(text), without_search_path(), taking_notes():
+            bind(loaded(text, table))
+    return text
 
 
-def copied_expression(text: str) -> ast.StoredExpression:
-    """A text from the catalog as a part of a new definition."""
-    return ast.StoredExpression(parse_stored_expression(text), text, is_copy=True)
+def redefined(text: str, bind: Callable[[Any], object], table: Table | None = None) -> str:
+    """The definition after a column has got another type. As in PostgreSQL, its calls choose their overloads again."""
+
+    def unpinned(node: object) -> object:
+        return replace(node, routine=None) if isinstance(node, ast.FunctionCall) else node
+
+    try:
+        with as_stored(is_older=document_of(text).is_older):
+            return defined(ast.rebuilt(loaded(text, table), unpinned), bind, table)
+    except SqlError as error:
+        error.position = None
+        raise
 
 
-def with_stored_default(column: Column, default: ast.StoredExpression, new: Container[RelationKey] = ()) -> Column:
+def for_storing(written: ast.StoredExpression, bind: Callable[[Any], object], table: Table | None = None) -> str:
+    """Like `defined`, for an expression that can also be a copy from another table."""
+    if written.columns is None:
+        return defined(written.expression, bind, table)
+    return _with_slots(written.text, dict(written.columns), table)
+
+
+def copied_expression(text: str, source: Table | None = None) -> ast.StoredExpression:
+    """A definition from the catalog as a part of a statement."""
+    columns = tuple((column.slot, column.name) for column in source.columns) if source else ()
+    return ast.StoredExpression(loaded(text, source), text, columns)
+
+
+def for_table(text: str, source: Table, table: Table) -> str:
+    """A definition of `source` for the columns of another table that have the same names."""
+    return _with_slots(text, {column.slot: column.name for column in source.columns}, table)
+
+
+def _with_slots(text: str, names: dict[int, str], table: Table | None) -> str:
+    slots = {column.name: column.slot for column in table.columns} if table else {}
+    return with_uses(text, lambda use: Use(OWN, slots[names[use.member]]) if use.oid == OWN <= use.member else use)
+
+
+def with_stored_default(column: Column, default: ast.StoredExpression) -> Column:
     """The column with this default. As in PostgreSQL, a plain DEFAULT NULL is the same as none."""
-    text = for_storing(default, lambda node: bind_default(node, column.type, column.name, ColumnIds()), new)
+    text = for_storing(default, lambda node: bind_default(node, column.type, column.name, ColumnIds()))
     is_none = isinstance(default.expression, ast.NullLiteral) and column.domain is None and not column.type.modifiers
     return replace(column, default=None if is_none else text)
 
 
-def bound_as_stored(text: str, bind: Callable[[ast.Expression], Expression]) -> Expression:
-    """A stored expression, bound as every session binds it."""
-    with as_stored(in_utc=True):
-        return bind(parse_stored_expression(text))
+# --- constants --------------------------------------------------------------------------------------------------------
 
 
-def fixed_parts(tree: object, notes: Notes, new: Container[RelationKey] = ()) -> Iterator[tuple[int, str]]:
-    """The positions of the tokens whose meaning depends on the session, with the texts that replace them."""
-    nodes = list(ast.walk(tree))
-    typed = {id(node.operand) for node in with_pauses(nodes) if isinstance(node, ast.Cast)}
-    relations = {id(relation_argument(node)) for node in with_pauses(nodes) if isinstance(node, ast.FunctionCall)}
-    for node in with_pauses(nodes):
-        if isinstance(node, ast.TypeName) and (schema := schema_of_type(node)) is not None:
-            yield node.position, str(Name(Kind.TYPE, schema, node.identifier))
-        elif isinstance(node, ast.TypeName) and (can_be_hidden(node) or node.name in STAND_INS):
-            yield node.position, f"pg_catalog.{'bit(1)' if node.name == 'bit' else node.name}"
-        elif isinstance(node, ast.FunctionCall) and (routine := notes.routine(node)) is not None:
-            yield node.position, Name(Kind.FUNCTION, routine.schema, routine.name).stored(node.routine)
-        elif isinstance(node, (ast.TypeName, ast.FunctionCall)) and node.schema is not None:
-            yield node.position, quoted(node.name)  # It belongs to an extension, which can move to another schema.
-        elif isinstance(node, ast.CollationName) and not node.is_of_code_points:
-            found = collations.find_collation(node)
-            yield node.position, f"{quoted(found.schema)}.{quoted(found.name)}"
-        elif isinstance(node, ast.StringLiteral) and (casts := notes.casts(node)):
-            value = casts[0]
-            type_, text = REGCLASS if id(node) in relations else value.type, node.value
-            if type_ is REGCLASS:
-                text = _full_name(text, new)
-            elif isinstance(value, Constant) and type_ in SEARCH_NAMES:
-                text = str(value.value)
-            elif _innermost(type_).category not in _READ_BY_SETTINGS:
-                continue
-            elif isinstance(value, Constant):
-                text = stored_form(value.value)
-            yield node.position, string_literal(text) + ("" if id(node) in typed else f"::{stored_name(type_)}")
+def constant_text(value: Value, type_: SqlType) -> object:
+    """What a bound tree has for the text of a constant: every session reads it in the same way, whatever is renamed."""
+    parts = _spelled(value, type_)
+    return Spelled(parts) if isinstance(parts, (tuple, SpelledRow)) else parts
 
 
-def _innermost(type_: SqlType) -> SqlType:
-    """The type of an array's elements or of a range's bounds."""
-    inner = type_.element or type_.subtype
-    return type_ if inner is None else _innermost(inner)
-
-
-def stored_form(value: Value) -> str:
-    """A text form of the value that every session reads in the same way."""
+def _spelled(value: Value, type_: SqlType) -> object:
+    if value is None:
+        return None
+    if type_.element is not None and isinstance(value, tuple) and _has_links(type_):
+        return tuple(_spelled(each, type_ if isinstance(each, tuple) else type_.element) for each in value)
+    if isinstance(value, Record) and type_.origin:
+        entries = tuple(_spelled(each, entry) for each, (_, entry) in zip(value.values, type_.fields, strict=True))
+        return SpelledRow(Entries(Use(type_.origin, LAYOUT), type_.slots, entries))
+    if type_.category is Category.ENUM:
+        return Link(Use(type_.oid, type_.slots[type_.labels.index(str(value))]))
+    if type_ in SEARCH_NAMES:
+        found = text_search.object_named(type_, str(value), current_additions())
+        if found.schema != INTERNAL:  # The dictionary of unaccent belongs to its extension, and needs no schema.
+            return Link(Use(found.id), "full name") if found.id >= FIRST_OID else found.name
     with as_stored(in_utc=True):
         return format_text(value)
 
 
-def _full_name(text: str, new: Container[RelationKey]) -> str:
-    """The name of a relation with its schema. Raises `UndefinedTableError` or `InvalidNameError`."""
-    if text == "-" or text.isdigit():
-        return text
-    parts = read_name(text)
-    if parts is None:
-        raise InvalidNameError("invalid name syntax")
-    schema, name = parts
-    objects = objects_of(current_catalog())
-    for candidate in ("pg_catalog", *search_path()) if schema is None else (real_schema(schema),):
-        if relation_key(candidate, name) in new or objects.relation(candidate, name) is not None:
-            return str(Name(Kind.RELATION, candidate, name))
-    raise UndefinedTableError(f'relation "{text}" does not exist')
+def _has_links(type_: SqlType) -> bool:
+    single = type_.element or type_
+    return bool(single.slots) or single in SEARCH_NAMES
+
+
+def _is_read_by_settings(type_: SqlType) -> bool:
+    inner = type_.element or type_.subtype
+    return type_.category in _READ_BY_SETTINGS if inner is None else _is_read_by_settings(inner)
+
+
+def _name_of(type_: SqlType) -> ast.TypeName:
+    """The name of a type in a bound tree, without modifiers and collation."""
+    plain = uncollated(type_).base
+    single = (plain.element or plain).base
+    name = ast.TypeName(single.name, (), 0, plain.element is not None and plain.name.endswith("[]"), is_built_in=True)
+    if oid := _own_oid(single):
+        return _with_links(name, oid)
+    return name if name.is_array or single is plain else replace(name, name=plain.name)
+
+
+def _own_oid(single: SqlType) -> int:
+    return single.origin or (single.oid if is_user_defined(single) and not single.fields else 0)
+
+
+def _with_links(name: ast.TypeName, oid: int) -> ast.TypeName:
+    use = Use(oid)
+    return _changed(name, name=Link(use), schema=Link(use, "schema"), oid=Link(use, "oid"), is_built_in=False)
+
+
+# --- trees ------------------------------------------------------------------------------------------------------------
+
+
+class _Linker:
+    """Makes the bound tree for a syntax tree and its notes.
+
+    Attributes:
+        uses: what the tree depends on without having a link to it.
+        is_complete: False if it names a view without an id, which only a reader of the system tables can meet.
+    """
+
+    def __init__(self, notes: Notes, table: Table | None) -> None:
+        self._notes, self._table = notes, table
+        self._casts: dict[int, ast.Cast | None] = {}
+        """The literals that need no more than their cast, and with None, those that name a relation."""
+        self._members = {column: use for column, (_, use) in notes.members.items() if column in notes.columns}
+        self._extensions = list(self._used_extensions())
+        self.is_complete = True
+        self.uses = {Use(each.oid) for each in notes.routines.values()} | {Use(each.id) for each in self._extensions}
+        self.uses |= {Use(each.oid, FOUND) for each in notes.found} | {Use(oid, KEY) for oid in notes.keys}
+        self.uses |= {Use(each.id, FOUND) for each in self._extensions if each.schema in full_path()}
+        self.uses |= {use for use in self._members.values() if use is not None}
+        rows = (part for each in notes.all_bound() for part in each.type.parts())
+        self.uses |= {Use(each.origin, LAYOUT) for each in rows if each.origin}
+
+    def _used_extensions(self) -> Iterator[Added]:
+        names: set[str | None] = set()
+        for each in self._notes.all_bound() if current_additions() else ():
+            names.update(map(extension_of, each.type.parts()))
+            names.add(each.function.extension if isinstance(each, Call) else None)
+            if isinstance(each, Constant) and each.type is REGDICTIONARY and each.value is not None:
+                names.add(text_search.object_named(each.type, str(each.value), current_additions()).name)
+        return (each for each in current_additions().extensions if each.name in names)
+
+    def root(self, tree: object) -> object:
+        """A constant or a row that is the whole definition gets its type, so that it can be printed on its own."""
+        new = self._of(tree)
+        value = self._value_of(tree) if isinstance(new, (ast.StringLiteral, ast.NullLiteral, ast.RowValue)) else None
+        return new if value is None else ast.Cast(new, _name_of(value.type), 0)
+
+    def _of(self, node: Any) -> Any:
+        if isinstance(node, tuple):
+            return tuple(each for item in node for each in self._items(item))
+        if not isinstance(node, Struct):
+            return node
+        node = self._notes.spelling(node) or node
+        if isinstance(node, ast.Cast):
+            self._casts[id(node.operand)] = node
+        elif isinstance(node, ast.FunctionCall) and self._notes.routine(node) is None:
+            self._casts[id(relation_argument(node))] = None
+        return self._linked(node, type(node)(*map(self._of, ast.parts(node))))
+
+    def _items(self, item: object) -> Iterator[object]:
+        """An item of a list. `(row).*` becomes an item for each column that a named row type has today."""
+        match item:
+            case ast.SelectExpression(ast.Field(row, None) as field) if (type_ := self._row_type(field)).origin:
+                for slot, (name, _) in zip(type_.slots, type_.fields, strict=True):
+                    entry = _changed(field, row=self._of(row), name=Link(Use(type_.origin, slot)))
+                    yield ast.SelectExpression(entry, name, 0)
+            case _:
+                yield self._of(item)
+
+    def _row_type(self, node: object) -> SqlType:
+        row = self._notes.row(node)
+        return TEXT if row is None else row.type
+
+    def _linked(self, node: Any, new: Any) -> object:
+        """The bound form of a node. `new` is the node with the bound forms of its parts."""
+        match node:
+            case ast.ColumnReference() | ast.WholeRow() if self._table is not None:
+                return self._own(node, self._table)
+            case ast.Field(name=str() as name):
+                return self._field(node, new, name)
+            case ast.StringLiteral():
+                return self._literal(node)
+            case ast.RowValue():
+                return self._row(node)
+            case ast.TypeName():
+                domain, type_ = domain_named(node), resolve_type(replace(node, collation=None))
+                oid = domain.oid if domain else _own_oid(type_.element or type_)
+                return _with_links(new, oid) if oid else replace(new, schema=None, is_built_in=True)
+            case ast.CollationName():
+                return self._collation(node)
+            case ast.FunctionCall():
+                return _call(new, self._notes.routine(node))
+            case ast.SelectExpression(expression, None) if not isinstance(expression, ast.ColumnReference) or (
+                self._notes.spelling(expression)
+            ):
+                is_star = isinstance(expression, ast.Field) and expression.name is None
+                return new if is_star else replace(new, alias=implied_name(expression))
+            case ast.NamedTable():
+                return self._named_table(node, new)
+            case ast.FunctionTable():
+                return self._function_table(node, new)
+            case ast.JoinedTables(columns=(_, *_)) if (source := self._notes.source(node)) is not None:
+                pairs = zip(source.columns, new.columns, strict=False)
+                return replace(new, columns=tuple(name for column, name in pairs if self._is_known(column)))
+            case ast.StoredExpression():
+                return replace(new, text="")
+        if isinstance(node, _OPERATORS) and node.schema not in (None, INTERNAL):
+            return _changed(new, schema=self._home_of_operator(node))
+        return new
+
+    # --- expressions --------------------------------------------------------------------------------------------------
+
+    def _own(self, node: ast.ColumnReference | ast.WholeRow, table: Table) -> object:
+        """A column of the definition's own table, or its row. Only a trigger has several rows to tell apart."""
+        if isinstance(node, ast.ColumnReference) and table.ordinal_of(node.column) is not None:
+            return self._own_column(node.table, node.column, table)
+        name = node.table if isinstance(node, ast.WholeRow) else node.column
+        row = ast.WholeRow(name, 0)
+        return row if self._notes.has_versions else _changed(row, table=Link(Use(OWN)))
+
+    def _own_column(self, row: str | None, name: str, table: Table) -> object:
+        slot = next(column.slot for column in table.columns if column.name == name)
+        column = ast.ColumnReference(row if self._notes.has_versions else None, name, 0)
+        return _changed(column, column=Link(Use(OWN, slot)))
+
+    def _field(self, node: ast.Field, new: ast.Field, name: str) -> object:
+        type_, value = self._row_type(node), self._notes.bound(node)
+        if type_.origin:
+            return _changed(new, name=Link(Use(type_.origin, type_.slots[list(dict(type_.fields)).index(name)])))
+        if self._table is not None and isinstance(value, ColumnValue):
+            return self._own_column(value.column.source, value.column.name, self._table)
+        return new
+
+    def _row(self, node: ast.RowValue) -> object:
+        """A row that becomes a value of a named row type follows the columns of that type."""
+        type_ = next((each.type for each in self._notes.casts(node) if each.type.origin), None)
+        entries: list[object] = []
+        deciding: list[int] = []
+        for entry in node.entries:
+            names = [name for name, _ in self._row_type(entry).fields] if isinstance(entry, ast.WholeRow) else []
+            if isinstance(entry, ast.WholeRow) and names and self._table is not None:
+                entries += [self._own_column(entry.table, name, self._table) for name in names]
+            elif isinstance(entry, ast.WholeRow) and names and type_ is not None:
+                entries += [ast.ColumnReference(entry.table, name, 0) for name in names]
+            else:
+                new = self._of(entry)
+                if isinstance(new, ast.WholeRow) and not isinstance(entry, ast.WholeRow):  # It must stay one entry.
+                    new = ast.Cast(new, ast.TypeName("record", (), 0, is_built_in=True), 0)
+                deciding += [len(entries)] * self._decides_rows(entry)
+                entries.append(new)
+        if type_ is None:
+            return _changed(node, entries=tuple(entries))
+        self.uses.update(Use(type_.origin, type_.slots[ordinal]) for ordinal in deciding)
+        return _changed(
+            node, entries=Entries(Use(type_.origin, LAYOUT), type_.slots, tuple(entries), ast.NullLiteral(0))
+        )
+
+    def _decides_rows(self, entry: ast.Expression) -> bool:
+        """Whether it calls an aggregate or a set-returning function. Without it, the query would have other rows."""
+        calls = (node for node in ast.walk(entry) if isinstance(node, ast.FunctionCall))
+        return any(isinstance(self._notes.bound(call), (AggregateCall, ColumnValue)) for call in calls)
+
+    def _value_of(self, literal: Any) -> Expression | None:
+        """A quoted constant with the type that its context gave it. In a row, it is a text at first."""
+        casts = self._notes.casts(literal)
+        return next((each for each in casts if each.type is not TEXT), casts[0] if casts else None)
+
+    def _literal(self, node: ast.StringLiteral) -> object:
+        if (value := self._value_of(node)) is None:
+            return node
+        cast = self._casts.get(id(node), False)
+        type_ = REGCLASS if cast is None else value.type
+        is_registered = (type_.element or type_) in REGISTERED
+        if not (is_registered or _is_read_by_settings(type_) or _has_links(type_)):
+            return node
+        if isinstance(value, Constant) and not is_registered:
+            new = _changed(node, value=constant_text(value.value, type_))
+        else:
+            new = _changed(node, value=Open(node.value, _name_of(type_)))
+        return new if cast or (type_.element or type_).slots else ast.Cast(new, _name_of(type_), 0)
+
+    def _collation(self, node: ast.CollationName) -> object:
+        if node.is_of_code_points:
+            return node
+        found = collations.find_collation(node)
+        if found.schema == INTERNAL:
+            return replace(node, schema=INTERNAL)
+        return _changed(node, name=Link(Use(found.id)), schema=Link(Use(found.id), "schema"))
+
+    def _home_of_operator(self, node: Any) -> Link | None:
+        """The schema in `OPERATOR(schema.symbol)` follows the operator, or its extension."""
+        if (own := self._notes.routine(node)) is not None:
+            return Link(Use(own.oid), "schema")
+        homes = [(each.schema, each.oid) for each in self._notes.routines.values() if each.kind == "operator"]
+        homes += [(each.schema, each.id) for each in self._extensions]
+        return next((Link(Use(oid), "schema") for schema, oid in homes if schema == real_schema(node.schema)), None)
+
+    # --- FROM ---------------------------------------------------------------------------------------------------------
+
+    def _is_known(self, column: PlanColumn) -> bool:
+        """Whether the stored query sees a column of its FROM. Of a table, it sees only those that it uses."""
+        return column in self._members or column not in self._notes.members
+
+    def _known_columns(self, node: ast.NamedTable | ast.FunctionTable) -> tuple[tuple[str, object], ...]:
+        source = self._notes.source(node)
+        columns = (each for each in (source.columns if source else ()) if each in self._members)
+        return tuple((each.name, self._notes.members[each][0]) for each in columns)
+
+    def _named_table(self, node: ast.NamedTable, new: ast.NamedTable) -> object:
+        if (relation := self._notes.relation(node.table)) is None:  # a query of WITH
+            return new
+        name = ast.TableName(relation.schema, relation.name, 0, only=node.table.only)
+        if isinstance(relation, (Table, View, Sequence)):
+            self.is_complete &= bool(relation.oid)
+            use = Use(relation.oid or objects_of(current_catalog()).oid_of(relation.key), READ)
+            name = _changed(name, schema=Link(use, "schema"), name=Link(use))
+        full_name = None if node.alias else qualified(relation.schema, relation.name)
+        known = ast.Known(self._known_columns(node), full_name if node.known is None else node.known.qualified)
+        return replace(new, table=name, alias=node.alias or node.table.name, known=known)
+
+    def _function_table(self, node: ast.FunctionTable, new: ast.FunctionTable) -> object:
+        """Its name and those of its columns must not change with the functions' names."""
+        if (source := self._notes.source(node)) is None:
+            return new
+        if any(each in self._notes.members for each in source.columns):
+            return replace(new, alias=source.name, known=ast.Known(self._known_columns(node)))
+        return replace(new, alias=source.name, columns=tuple(ast.Identifier(each.name, 0) for each in source.columns))
+
+
+def _call(call: ast.FunctionCall, routine: Routine | None) -> ast.FunctionCall:
+    if routine is None:
+        return replace(call, schema=None, is_built_in=True)
+    use = Use(routine.oid)
+    return _changed(call, name=Link(use), schema=Link(use, "schema"), routine=Link(use, "id"), is_built_in=False)

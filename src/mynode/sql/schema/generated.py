@@ -11,12 +11,13 @@ from mynode.base.sql_errors import (
     InvalidTableDefinitionError,
     SqlSyntaxError,
 )
+from mynode.relation.definitions import OWN, Use, uses_in
 from mynode.relation.schema import Column, Table
+from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_generated
-from mynode.sql.catalog.definitions import columns_in
-from mynode.sql.schema.indexes import immutable, uses_whole_row
+from mynode.sql.schema.indexes import immutable
 from mynode.sql.syntax import ast
 
 
@@ -33,10 +34,11 @@ def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnId
         definition.generated,
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
+        table,
     )
-    if uses_whole_row(text, table):
+    if Use(OWN) in uses_in(text):
         raise InvalidObjectDefinitionError("cannot use whole-row variable in column generation expression")
-    for ordinal in columns_in(text, table):
+    for ordinal in own_columns(text, table):
         if table.columns[ordinal].generated is not None:
             raise InvalidObjectDefinitionError(
                 f'cannot use generated column "{table.columns[ordinal].name}" in column generation expression',
@@ -51,7 +53,7 @@ def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnId
 def generated_from(table: Table, ordinal: int) -> Iterator[Column]:
     """The generated columns that are computed from the column at this ordinal."""
     for column in table.columns:
-        if column.generated is not None and ordinal in columns_in(column.generated, table):
+        if column.generated is not None and ordinal in own_columns(column.generated, table):
             yield column
 
 

@@ -21,26 +21,26 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
+from mynode.relation.definitions import OWN, Use, uses_in
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import RelationKey
 from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import OWNERSHIP
-from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Table
+from mynode.relation.schema import EXPRESSION, FIRST_OID, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
+from mynode.sql.binding import bound_trees
 from mynode.sql.binding.coercion import as_column
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
-from mynode.sql.binding.names import TableNames, shown
-from mynode.sql.binding.notes import taking_notes
+from mynode.sql.binding.names import TableNames, current_catalog, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import converts_times, is_immutable
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
-from mynode.sql.schema import operator_classes, renaming
+from mynode.sql.schema import operator_classes
 from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.defining import bound_as_stored, for_storing
+from mynode.sql.schema.defining import for_storing
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import is_stored
 
 _INDEX: Final = "idx"
@@ -86,13 +86,13 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
     condition = None
     if statement.where is not None:
         condition, _ = immutable(
-            statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row)
+            statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row), table
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
     draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
-    if any(uses_whole_row(text, table) for text in draft.expressions):
+    if any(Use(OWN) in uses_in(text) for text in draft.expressions):
         raise FeatureNotSupportedError("whole rows in indexes are not supported", hint="Name the columns.")
     if draft.expressions and tables.catalog.routines:
         draft = routines.with_copies(draft, tables.catalog)
@@ -110,7 +110,7 @@ def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]
     nulls_first = column.descending if column.nulls_first is None else column.nulls_first
     if isinstance(column.value, ast.Identifier):
         return KeyColumn(_ordinal(table, column.value), column.descending, nulls_first)
-    text, bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row))
+    text, bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row), table)
     if (plain := as_column(bound)) is not None:
         return KeyColumn(row.index(plain.column), column.descending, nulls_first)
     if not is_stored(bound.type):
@@ -126,24 +126,24 @@ def _ordinal(table: Table, column: ast.Identifier) -> int:
 
 
 def immutable(
-    written: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression]
+    written: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression], table: Table
 ) -> tuple[str, Expression]:
-    """The text to store, and its meaning. Raises an `InvalidObjectDefinitionError` with this message if its value can
+    """The definition, and its meaning. Raises an `InvalidObjectDefinitionError` with this message if its value can
     change while the row stays the same.
 
     The binder computes casts of constants at once, and `DATE '2026-01-01'::timestamptz` depends on the session's time
-    zone. So the stored text, which is always bound in UTC, must mean the same as the written one.
+    zone. So the definition, which is always bound in UTC, must mean the same as the written one.
     """
-    text = renaming.without_table(for_storing(written, bind))
-    with taking_notes() as notes:
-        bind(written.expression)
-    if not all(routine.is_called for routine in notes.routines.values()):
+    text = for_storing(written, bind, table)
+    used = (current_catalog().routines.get(use.oid - FIRST_OID) for use in uses_in(text))
+    if not all(routine.is_called for routine in used if routine is not None):
         raise FeatureNotSupportedError(
             "user-defined operators and casts are not supported in indexes, generated columns and partition keys",
             hint="Call their functions instead.",
         )
-    bound = bind(written.expression)
-    is_same = bound_as_stored(text, bind) == bound
+    stored = bound_trees.bound(text, bind, table, in_utc=True)
+    bound = bind(written.expression) if written.columns is None else stored
+    is_same = stored == bound
     calls = [(node.function, [each.type for each in node.arguments]) for node in walk(bound) if isinstance(node, Call)]
     if any(not is_immutable(function) or converts_times(function, types) for function, types in calls):
         raise InvalidObjectDefinitionError(message)
@@ -151,39 +151,6 @@ def immutable(
         hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
         raise InvalidObjectDefinitionError(message, hint=hint)
     return text, bound
-
-
-def uses_whole_row(text: str, table: Table) -> bool:
-    """Whether a stored expression uses the table's row as one value, whose meaning every new column would change."""
-    return any(
-        isinstance(node, ast.WholeRow)
-        or (isinstance(node, ast.ColumnReference) and table.ordinal_of(node.column) is None)
-        for node in ast.walk(parse_stored_expression(text))
-    )
-
-
-def change_expressions(table: Table, change: Callable[[str], str]) -> Table:
-    """The table with `change` applied to the text of every expression that uses its columns."""
-
-    def changed(text: str | None) -> str | None:
-        return text and change(text)
-
-    indexes = [
-        replace(
-            index,
-            columns=tuple(replace(key, expression=changed(key.expression)) for key in index.columns),
-            condition=changed(index.condition),
-        )
-        for index in table.indexes
-    ]
-    return replace(
-        table,
-        columns=tuple(replace(column, generated=changed(column.generated)) for column in table.columns),
-        checks=tuple(replace(check, condition=change(check.condition)) for check in table.checks),
-        indexes=tuple(indexes),
-        partitioning=table.partitioning
-        and replace(table.partitioning, keys=tuple(map(change, table.partitioning.keys))),
-    )
 
 
 def plan_drop_index(statement: ast.DropIndex, tables: TableNames) -> plan.DropIndex:

@@ -17,7 +17,7 @@ from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.late import current_additions
 from mynode.sql.schema.constraint_names import default_names
-from mynode.sql.schema.defining import copied_expression
+from mynode.sql.schema.defining import copied_expression, for_table
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
 
@@ -27,7 +27,7 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
     columns, constraints = list(statement.columns), list(statement.constraints)
     for like in reversed(statement.likes):
         source = _source(like, tables)
-        columns[like.ordinal : like.ordinal] = [definition_of(column, like) for column in source.columns]
+        columns[like.ordinal : like.ordinal] = [definition_of(column, source, like) for column in source.columns]
         constraints += _constraints(source, like)
     return replace(statement, columns=tuple(columns), constraints=tuple(constraints))
 
@@ -60,16 +60,16 @@ def _source(like: ast.LikeTable, tables: TableNames) -> Table:
     return new_table(found.name, columns, None, found.schema)
 
 
-def definition_of(column: Column, like: ast.LikeTable) -> ast.ColumnDefinition:
-    """The definition of a column like this one."""
+def definition_of(column: Column, source: Table, like: ast.LikeTable) -> ast.ColumnDefinition:
+    """The definition of a column like this one of `source`."""
     is_identity = column.identity not in (None, Identity.SERIAL) and "identity" in like.including
     return ast.ColumnDefinition(
         column.name,
         replace(_type_name(column), position=like.position),
         column.not_null,
-        _stored(default_of(column) if column.identity else column.default) if "defaults" in like.including else None,
+        _default_of(column) if "defaults" in like.including else None,
         column.identity if is_identity else None,
-        _stored(column.generated) if "generated" in like.including else None,
+        copied_expression(column.generated, source) if column.generated and "generated" in like.including else None,
         like.position,
         _options(column.sequence) if is_identity and column.sequence else None,
         column.collation,
@@ -88,8 +88,10 @@ def _type_name(column: Column) -> ast.TypeName:
     return replace(name, collation=ast.CollationName(found.schema, found.name, 0))
 
 
-def _stored(text: str | None) -> ast.StoredExpression | None:
-    return None if text is None else copied_expression(text)
+def _default_of(column: Column) -> ast.StoredExpression | None:
+    if column.identity is Identity.SERIAL and (text := default_of(column)) is not None:
+        return ast.StoredExpression(parse_stored_expression(text), text)
+    return None if column.default is None else copied_expression(column.default)
 
 
 def _options(of: Sequence) -> ast.SequenceOptions:
@@ -105,7 +107,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
         return tuple(ast.Identifier(source.columns[ordinal].name, like.position) for ordinal in ordinals)
 
     for check in source.checks if "constraints" in like.including else ():
-        condition = copied_expression(check.condition)
+        condition = copied_expression(check.condition, source)
         yield ast.Check(check.name, condition, None, like.position)
     if "indexes" not in like.including:
         return
@@ -125,6 +127,7 @@ def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> In
         return ordinals[source.columns[ordinal].name]
 
     names = default_names(table.name, column_names(source, index), "excl" if index.is_exclusion else "idx")
+    index = index.with_expressions(lambda text: for_table(text, source, table))
     return replace(
         index,
         id=NO_ID,

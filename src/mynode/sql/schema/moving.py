@@ -1,13 +1,12 @@
 """ALTER TABLE ... RENAME TO and SET SCHEMA, and ALTER SCHEMA ... RENAME: they change the keys of relations.
 
-Foreign keys and views refer to tables by their keys, so their records change, too.
+Foreign keys, partitions and sequences refer to tables by their keys, so their records change, too.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
 from dataclasses import replace
-from functools import partial
 
 from mynode.base.sql_errors import DuplicateTableError
 from mynode.relation.catalog import Catalog
@@ -15,8 +14,6 @@ from mynode.relation.names import RelationKey, name_of, relation_key, schema_of
 from mynode.relation.schema import Sequence, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
-from mynode.sql.schema.indexes import change_expressions
-from mynode.sql.schema.renaming import rename_table, without_table
 from mynode.sql.syntax import ast
 
 
@@ -63,10 +60,8 @@ def _keys_in(relation: Table | View | Sequence) -> Iterator[RelationKey]:
     yield relation.key
     if isinstance(relation, Sequence):
         yield from (relation.belongs_to or ())[:1]
-    elif isinstance(relation, View):
-        yield from [use.table for use in relation.uses]
-    else:
-        for part in (*(column.sequence for column in relation.columns), *(q for _, q in relation.held_queries())):
+    elif isinstance(relation, Table):
+        for part in (column.sequence for column in relation.columns):
             yield from _keys_in(part) if part is not None else ()
         yield from (*relation.referenced_by, *(foreign_key.table for foreign_key in relation.foreign_keys))
         yield from [relation.partition.parent] if relation.partition else ()
@@ -87,25 +82,16 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
     key = keys.get(relation.key, relation.key)
     schema, name = schema_of(key), name_of(key)
 
-    def followed(view: View) -> View:
-        return replace(view, uses=tuple(replace(use, table=keys.get(use.table, use.table)) for use in view.uses))
-
     if isinstance(relation, View):
-        return replace(followed(relation), schema=schema, name=name)
-    if name != relation.name:
-        relation = change_expressions(relation, partial(rename_table, table=relation, new=name))
-    checks = relation.checks
-    if key != relation.key:  # old conditions can have the table's name in them
-        checks = tuple(replace(check, condition=without_table(check.condition)) for check in checks)
+        return replace(relation, schema=schema, name=name)
     return replace(
-        relation.with_queries(followed),
+        relation,
         schema=schema,
         name=name,
         columns=tuple(
             column if column.sequence is None else replace(column, sequence=_moved_sequence(column.sequence, keys))
             for column in relation.columns
         ),
-        checks=checks,
         foreign_keys=tuple(
             replace(foreign_key, table=keys.get(foreign_key.table, foreign_key.table))
             for foreign_key in relation.foreign_keys

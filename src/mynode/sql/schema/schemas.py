@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import (
@@ -14,17 +13,16 @@ from mynode.base.sql_errors import (
     ReservedNameError,
 )
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import Record
 from mynode.relation.names import relation_key
 from mynode.relation.roles import CREATE, OWNERSHIP
 from mynode.relation.schema import NO_ID, Schema
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
+from mynode.sql.binding.late import cascade
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import without_defaults
-from mynode.sql.schema.types import dependents_of_types, steps_of_drop
-from mynode.sql.schema.views import views_to_drop
 from mynode.sql.syntax import ast
 
 _RESERVED: Final = "pg_"
@@ -77,26 +75,27 @@ def drop_schema(statement: ast.DropSchema, tables: TableNames) -> plan.DropSchem
             raise _missing(name)
     dropped = {key: table for key, table in sorted(catalog.tables.items()) if table.schema in names}
     views = {key: view for key, view in sorted(catalog.views.items()) if view.schema in names}
-    views |= {view.key: view for view in views_to_drop(catalog, (*dropped, *views), cascade=True)}
     sequences = {sequence.key: sequence for sequence in catalog.owned_by(dropped)}
     sequences |= {key: sequence for key, sequence in sorted(catalog.sequences.items()) if sequence.schema in names}
     altered = without_defaults(sequences.values(), dropped, tables, cascade=True)
     contents = plan.DropTable(tuple(dropped.values()), (), tuple(views.values()), tuple(sequences.values()), altered)
     dependent = list(_dependent(names, contents, catalog))
-    types = tuple(each.oid for name in names for each in catalog.schemas[name].types)
     if dependent and not statement.cascade:
+        records: list[Record] = [
+            *map(catalog.schemas.__getitem__, names),
+            *contents.tables,
+            *contents.views,
+            *contents.sequences,
+        ]
+        dependent += cascade.dependents_outside(records, catalog)
         what = f"schema {names[0]}" if len(names) == 1 else "desired object(s)"
         raise DependentObjectsError(
             f"cannot drop {what} because other objects depend on {'it' if len(names) == 1 else 'them'}",
             detail="\n".join(f"{name} depends on {needed}" for name, needed in dependent),
             hint="Use DROP ... CASCADE to drop the dependent objects too.",
         )
-    gone = {*dropped, *views}
-    for table in dropped.values():
-        gone.update(each.key for each in (partitions.with_partitions(table, tables) if table.partitioning else ()))
-    outside = dependents_of_types(types, catalog, gone) if types else ()
-    tables.cascade([*(name for name, _ in dependent), *outside])
-    return plan.DropSchema(tuple(names), contents, partial(steps_of_drop, types, gone=gone) if types else None)
+    tables.cascade([name for name, _ in dependent])
+    return plan.DropSchema(tuple(names), contents)
 
 
 def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog) -> Iterator[tuple[str, str]]:
@@ -113,13 +112,7 @@ def _dependent(schemas: Sequence[str], dropped: plan.DropTable, catalog: Catalog
         for foreign_key in () if child.key in keys else child.foreign_keys:
             if foreign_key.table in keys:
                 yield f"constraint {foreign_key.name} on table {shown(child.key)}", f"table {shown(foreign_key.table)}"
-    views = {view.key for view in dropped.views}
-    for view in dropped.views:
-        used = next((use.table for use in view.uses if use.table in keys or use.table in views), None)
-        if view.schema in schemas or used is None:
-            yield f"view {shown(view.key)}", f"schema {view.schema}"
-        else:
-            yield f"view {shown(view.key)}", f"{'view' if used in views else 'table'} {shown(used)}"
+    yield from ((f"view {shown(view.key)}", f"schema {view.schema}") for view in dropped.views)
 
 
 def _exists(name: str, tables: TableNames) -> bool:

@@ -324,5 +324,5 @@ def _only_sequence(node: ast.Expression) -> ast.TableName | None:
             pass
         case _:
             return None
-    parts = read_name(text)
+    parts = None if text.isdigit() else read_name(text)
     return None if parts is None else ast.TableName(*parts, node.position)

@@ -12,11 +12,20 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
+from mynode.relation.dependencies import views_lost
 from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, large_objects, materialized, partitions, policies, routines
+from mynode.sql.binding.late import (
+    extensions,
+    large_objects,
+    materialized,
+    older_definitions,
+    partitions,
+    policies,
+    routines,
+)
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -63,7 +72,10 @@ class Planner:
             case ast.Query() | ast.Insert() | ast.Update() | ast.Delete() | ast.Merge() | ast.WithChanges():
                 return self._data_plan(statement)
             case ast.Explain():
-                return plan.Explain(self._with_plan(statement.statement), statement.options)
+                node = self._with_plan(statement.statement)
+                return plan.Explain(
+                    node if statement.options.analyze else self._with_dropped_views(node), statement.options
+                )
             case ast.ShowTables():
                 return plan.ShowTables()
             case ast.Maintain() if statement.analyzed is not None:
@@ -74,6 +86,8 @@ class Planner:
                 return plan.Nothing(command)
             case ast.Reindex():
                 return partitions.plan_reindex(statement, self._tables)
+            case ast.UpgradeDefinitions():
+                return older_definitions.plan_statement(statement)
             case ast.LockTable():
                 return lock_tables(statement, self._tables)
             case ast.SetConstraints(names, deferred):
@@ -111,6 +125,18 @@ class Planner:
             case ast.Query() | ast.Insert() | ast.Update() | ast.Delete() | ast.Merge() | ast.WithChanges():
                 return self._data_plan(statement)
         return self._schema_plan(statement)
+
+    def _with_dropped_views(self, node: plan.DataPlan | plan.SchemaPlan) -> plan.DataPlan | plan.SchemaPlan:
+        """The plan as EXPLAIN shows it. When it runs, it finds its dependents afterwards."""
+        catalog = self._tables.catalog
+        match node:
+            case plan.DropTable():
+                return replace(
+                    node, views=tuple(view for each in node.tables for view in views_lost(each, None, catalog))
+                )
+            case plan.AlterTable(Table() as old, _, plan.Alteration() as done):
+                return replace(node, alteration=replace(done, dropped_views=views_lost(old, done.table, catalog)))
+        return node
 
     def _schema_plan(self, statement: ast.SchemaChange) -> plan.SchemaPlan:
         match statement:
@@ -249,14 +275,13 @@ class Planner:
                 missing.append(self._tables.missing(name, "table", if_exists=statement.if_exists))
         if not statement.cascade:
             _refuse_referenced(dropped, self._tables)
-        dependent = views.views_to_drop(self._tables.catalog, dropped, cascade=statement.cascade)
         constraints = [
             f"constraint {key.name} on table {shown(child.key)}" for child, key in _references(dropped, self._tables)
         ]
-        self._tables.cascade([*constraints, *(f"view {shown(view.key)}" for view in dependent)])
+        self._tables.cascade(constraints)
         owned = self._tables.catalog.owned_by(dropped)
         altered = sequences.without_defaults(owned, dropped, self._tables, cascade=statement.cascade)
-        return plan.DropTable(tuple(dropped.values()), tuple(missing), dependent, owned, altered)
+        return plan.DropTable(tuple(dropped.values()), tuple(missing), (), owned, altered)
 
 
 def _refuse_referenced(dropped: Mapping[RelationKey, Table], tables: TableNames) -> None:

@@ -17,14 +17,14 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedColumnError,
 )
-from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
+from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.expressions import columns_in
-from mynode.sql.schema import generated, renaming
+from mynode.sql.schema import generated
 from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
 from mynode.sql.syntax import ast
@@ -52,9 +52,8 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
     _refuse_twice_named(statement)
     primary_key = _primary_key(statement, ordinals)
     in_key = {ordinals.get(column.name) for key in _primary_keys(statement) for column in key.columns}
-    new = _new_relations(statement, schema)
     columns = tuple(
-        define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids, new=new)
+        define_column(definition, ordinal, in_key=ordinal in in_key, ids=ids)
         for ordinal, definition in enumerate(statement.columns)
     )
     table = new_table(name, columns, primary_key, schema)
@@ -62,13 +61,6 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
         if definition.generated is not None:
             table = generated.with_generated(table, definition, ids)
     return replace(table, checks=_checks(statement, table, ids))
-
-
-def _new_relations(statement: ast.CreateTable, schema: str) -> set[RelationKey]:
-    """The keys of the table and of its sequences, which its defaults may name."""
-    name = statement.table.name
-    numbered = [column.name for column in statement.columns if column.identity or column.type.name in _SERIAL]
-    return {relation_key(schema, each) for each in (name, *(default_name(name, [each], "seq") for each in numbered))}
 
 
 def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryNode) -> Table:
@@ -112,14 +104,15 @@ def _checks(statement: ast.CreateTable, table: Table, ids: ColumnIds) -> tuple[C
 def define_check(constraint: ast.Check, table: Table, taken: Container[str | None], ids: ColumnIds) -> Check:
     """A CHECK constraint. Without a name, it gets a default name that is not `taken`."""
     columns = ids.of_table(table, table.name)
-    condition = bind_check(constraint.condition.expression, table, columns, ids)
-    text = for_storing(constraint.condition, lambda node: bind_check(node, table, columns, ids), {table.key})
+    text = for_storing(constraint.condition, lambda node: bind_check(node, table, columns, ids), table)
     name = constraint.name
     if name is None:
-        used = {column.name for column in columns_in(condition)}
+        used = {
+            column.name for column in columns_in(bound(text, lambda node: bind_check(node, table, columns, ids), table))
+        }
         about = [constraint.column] if constraint.column is not None else list(used) if len(used) == 1 else []
         name = next(name for name in default_names(table.name, about, "check") if name not in taken)
-    return Check(name, renaming.without_table(text))
+    return Check(name, text)
 
 
 def _refuse_twice_named(statement: ast.CreateTable) -> None:
@@ -134,10 +127,8 @@ def _refuse_twice_named(statement: ast.CreateTable) -> None:
             seen.add(constraint.name)
 
 
-def define_column(
-    definition: ast.ColumnDefinition, slot: int, *, in_key: bool, ids: ColumnIds, new: Container[RelationKey] = ()
-) -> Column:
-    """A column of a table. Raises `SqlError` if its type or default is wrong. For `new`, see `for_storing`."""
+def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, ids: ColumnIds) -> Column:
+    """A column of a table. Raises `SqlError` if its type or default is wrong."""
     serial = None if definition.type.arguments else _SERIAL.get(definition.type.name.lower())
     is_serial = serial is not None
     type_ = serial or resolve_column_type(definition.type)
@@ -163,7 +154,7 @@ def define_column(
         collation=definition.collation,
         domain=domain_named(definition.type),
     )
-    return column if definition.default is None else with_stored_default(column, definition.default, new)
+    return column if definition.default is None else with_stored_default(column, definition.default)
 
 
 def _primary_keys(statement: ast.CreateTable) -> list[ast.PrimaryKey | ast.Unique]:

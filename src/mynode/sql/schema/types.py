@@ -6,13 +6,12 @@ all copies change in the same transaction, and concurrent writers conflict with 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Container, Hashable, Iterable, Iterator, Sequence
+from collections.abc import Iterator, Sequence
 from dataclasses import replace
 from functools import partial
-from itertools import count
+from itertools import count, filterfalse
 from typing import Final
 
-from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
@@ -26,27 +25,22 @@ from mynode.base.sql_errors import (
     still_needed,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import RelationKey
+from mynode.relation.definitions import Use, uses_in
 from mynode.relation.roles import OWNERSHIP, USAGE
-from mynode.relation.routines import Parameter, Trigger
-from mynode.relation.schema import Check, Column, Schema, Table, UserType, View, ViewColumn
+from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
-from mynode.sql.binding.changed_definitions import changed_routine, changed_table, changed_view
-from mynode.sql.binding.dependencies import Definition, Kind, Name, names_in, renamed
 from mynode.sql.binding.domains import domain_scope
-from mynode.sql.binding.late import routines
-from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, shown, user_type_with_schema
+from mynode.sql.binding.late import cascade
+from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn
-from mynode.sql.schema.alter_table import plan_alter_table
 from mynode.sql.schema.composites import attribute, changed_attributes, reshaped, with_attributes
 from mynode.sql.schema.defining import for_storing
-from mynode.sql.schema.indexes import change_expressions
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.tokens import STRING, tokenize
+from mynode.values.records import Record
 from mynode.values.types import (
     Category,
     SqlType,
@@ -54,7 +48,6 @@ from mynode.values.types import (
     array_of,
     composite_type,
     enum_type,
-    has_rows,
     is_composite,
     multirange_of,
     range_type,
@@ -194,18 +187,8 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
             _check_free(old.name, home, action.position)
     change = _Change(schema.name, old, _altered(old, action, tables), home.name)
 
-    def follow(definition: Definition) -> str:
-        """The new text of a trigger's condition or a parameter's default. `change` takes care of the others."""
-        if not isinstance(definition.part, (Trigger, Parameter)):
-            return definition.text
-        if isinstance(action, ast.RenameLabel):
-            return routines.with_renamed_label(definition, old.oid, action, catalog)
-        return change.text(definition.text)
-
     schemas = [change.schema(each) for each in catalog.schemas.values()]
-    views = tuple(new for view in catalog.views.values() if (new := change.view(changed_view(view, follow))) != view)
-    if isinstance(action, ast.RenameLabel):
-        _refuse_label_in_texts(action.old, _Change.finding(schema.name, old), catalog)
+    views = tuple(new for view in catalog.views.values() if (new := change.view(view)) != view)
     return plan.ChangeTypes(
         tag,
         tuple(each for each in schemas if each != catalog.schemas[each.name]),
@@ -213,9 +196,8 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
         tuple(
             _alteration(table, changed, old.oid, action)
             for table in catalog.tables.values()
-            if (changed := change.table(changed_table(table, follow))) != table
+            if (changed := change.table(table)) != table
         ),
-        routines=tuple(now for each in catalog.routines.values() if (now := changed_routine(each, follow)) != each),
     )
 
 
@@ -298,19 +280,16 @@ def _refuse_in_use(old: UserType, action: ast.TypeAlteration, finding: _Change, 
                     raise FeatureNotSupportedError(
                         f'cannot alter type "{old.name}" because column "{table.name}.{column.name}" uses it'
                     )
-    if isinstance(action, ast.ChangeAttributes):
-        for definition, name in routines.broken_by(old, action, catalog):
-            if name is not None:
-                what = f"column {name} of composite type {old.name}"
-                raise still_needed(what, [f"{definition} depends on {what}"], "Drop that first.")
-            raise DependentObjectsError(
-                f'cannot alter type "{old.name}" because {definition} depends on all its attributes',
-                hint="Drop that, alter the type, then recreate what you dropped.",
+    slots = dict(zip(dict(old.type.fields), old.type.slots, strict=False))
+    for each in changes:
+        if isinstance(each, ast.SetType) and each.column.name in slots:
+            cascade.refuse_type_change(
+                Use(old.oid, slots[each.column.name]), each.column.name, catalog, keeps_type=False
             )
 
 
 class _Change:
-    """Replaces a type of a schema by its new version, wherever the catalog has a copy of it or names it."""
+    """Replaces a type of a schema by its new version, wherever the catalog has a copy of it."""
 
     def __init__(self, schema: str, old: UserType, new: UserType, new_schema: str) -> None:
         self._schema = schema
@@ -334,10 +313,6 @@ class _Change:
             old, new = single, multirange_of(new)
         return new if type_ is old else (array_of(new) or new) if type_.element is old else type_
 
-    def text(self, text: str) -> str:
-        old, new = Name(Kind.TYPE, self._schema, self._old.name), Name(Kind.TYPE, self._new_schema, self._new.name)
-        return text if old == new else renamed(text, {old: new}.get)
-
     def schema(self, schema: Schema) -> Schema:
         types = list(schema.types)
         if self._new_schema != self._schema:
@@ -346,39 +321,26 @@ class _Change:
 
     def user_type(self, type_: UserType) -> UserType:
         type_ = replace(self._new, is_array=type_.is_array) if type_.oid == self._old.oid else type_
-        checks = tuple(replace(check, condition=self.text(check.condition)) for check in type_.checks)
-        base, default = (type_.base and self.user_type(type_.base), type_.default and self.text(type_.default))
         attributes = tuple(
             replace(each, type=self.type(each.type), domain=each.domain and self.user_type(each.domain))
             for each in type_.attributes
         )
         return replace(
-            type_, attributes=attributes, type=self.type(type_.type), default=default, checks=checks, base=base
+            type_, attributes=attributes, type=self.type(type_.type), base=type_.base and self.user_type(type_.base)
         )
 
     def column(self, column: Column) -> Column:
         return replace(column, type=self.type(column.type), domain=column.domain and self.user_type(column.domain))
 
     def table(self, table: Table) -> Table:
-        table = table.with_queries(self.view)
-        return _with_texts(replace(table, columns=tuple(map(self.column, table.columns))), self.text)
+        return replace(table.with_queries(self.view), columns=tuple(map(self.column, table.columns)))
 
     def view(self, view: View) -> View:
-        columns = tuple(
-            replace(
-                each,
-                type=self.type(each.type),
-                domain=each.domain and self.user_type(each.domain),
-                default=each.default and self.text(each.default),
-            )
+        columns = (
+            replace(each, type=self.type(each.type), domain=each.domain and self.user_type(each.domain))
             for each in view.columns
         )
-        return replace(view, columns=columns, query=self.text(view.query))
-
-
-def _with_texts(table: Table, change: Callable[[str], str]) -> Table:
-    columns = tuple(replace(column, default=column.default and change(column.default)) for column in table.columns)
-    return change_expressions(replace(table, columns=columns), change)
+        return replace(view, columns=tuple(columns))
 
 
 def _alteration(before: Table, table: Table, altered_oid: int, action: ast.TypeAlteration) -> plan.AlterTable:
@@ -386,24 +348,18 @@ def _alteration(before: Table, table: Table, altered_oid: int, action: ast.TypeA
     row = ids.of_table(before, before.name)
     if isinstance(action, ast.RenameLabel):
         values: list[Expression] = list(map(ColumnValue, row))
-        columns = list(table.columns)
         for ordinal, (old, new) in enumerate(zip(before.columns, table.columns, strict=True)):
             if old.type != new.type:
-                if has_rows(new.type):
-                    raise FeatureNotSupportedError(
-                        f'cannot rename a label that column "{new.name}" stores in a composite type'
-                    )
-                rename = Function("rename_label", (old.type,), new.type, partial(_renamed, action))
-                values[ordinal] = Call(rename, (values[ordinal],))
-                default = new.default and new.default.replace(_literal(action.old), _literal(action.new))
-                columns[ordinal] = replace(new, default=default)
-        table, rewrite = replace(table, columns=tuple(columns)), plan.Rewrite(row, tuple(values))
+                rename = partial(_renamed, action, altered_oid, new.type)
+                values[ordinal] = Call(Function("rename_label", (old.type,), new.type, rename), (values[ordinal],))
+        rewrite = plan.Rewrite(row, tuple(values))
     elif isinstance(action, ast.ChangeAttributes):
+        table = _without_lost_indexes(table, altered_oid, action)
         pairs = zip(map(ColumnValue, row), table.columns, strict=True)
         rewrite = plan.Rewrite(row, tuple(reshaped(value, column.type, altered_oid, action) for value, column in pairs))
     checks = tuple(_rules_of(altered_oid, table, row, ids)) if _is_stricter(action) else ()
     rules = plan.RowRules(table, row, (), checks)
-    altered = plan.Alteration(table, (), (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
+    altered = plan.Alteration(table, (), (), (), rules, (), (), (), (), rewrite, is_alone=False)
     return plan.AlterTable(before, before.key, altered)
 
 
@@ -416,46 +372,26 @@ def _rules_of(oid: int, table: Table, row: Sequence[PlanColumn], ids: ColumnIds)
                 yield from domain_rules(replace(table, columns=(alone,)), (value,), ids)
 
 
-def _renamed(action: ast.RenameLabel, value: Value) -> Value:
+def _renamed(action: ast.RenameLabel, enum: int, type_: SqlType, value: Value) -> Value:
+    """A value after a label of the type with the oid `enum` is renamed."""
     if isinstance(value, tuple):
-        return tuple([_renamed(action, element) for element in value])
-    return action.new if value == action.old else value
+        return tuple([_renamed(action, enum, type_.element or type_, element) for element in value])
+    if isinstance(value, Record):
+        entries = zip(type_.fields, value.values, strict=True)
+        return Record(value.names, tuple([_renamed(action, enum, own, entry) for (_, own), entry in entries]))
+    return action.new if type_.oid == enum and value == action.old else value
 
 
-def _literal(label: str) -> str:
-    return "'" + label.replace("'", "''") + "'"
-
-
-def _refuse_label_in_texts(label: str, finding: _Change, catalog: Catalog) -> None:
-    """Refuse to rename a label in stored text, where it looks like any string. Defaults of its columns are exempt."""
-
-    def check(owner: str, text: str) -> str:
-        for string in (token.value for token in tokenize(text) if token.symbol == STRING):
-            if string == label or (string.startswith("{") and label in string):
-                raise DependentObjectsError(
-                    f'cannot rename the label "{label}" because the definition of {owner} contains it',
-                    hint="Drop the view, index, constraint or default, rename the label, then recreate what you "
-                    "dropped.",
-                )
-        return text
-
-    using = {key: table for key, table in catalog.tables.items() if finding.table(table) != table}
-    for key, table in using.items():
-        change_expressions(table, partial(check, shown(key)))
-        for column in table.columns:
-            if column.default and finding.type(column.type) != column.type:
-                check(shown(key), column.default.replace(_literal(label), "NULL"))
-            elif column.default and finding.text(column.default) != column.default:
-                check(shown(key), column.default)
-    views = {key: view for key, view in catalog.views.items() if finding.view(view) != view}
-    for view in (*views.values(), *catalog.views_on([*using, *views])):
-        check(shown(view.key), view.query)
-    for key, table in catalog.tables.items():
-        for _, query in table.held_queries():
-            if key in using or query.uses_any((*using, *(view.key for view in catalog.views_on(using)), *views)):
-                check(shown(key), query.query)
-    for _, type_ in _dependent_types(finding, catalog):
-        check(type_.name, " , ".join((type_.default or "", *(each.condition for each in type_.checks))))
+def _without_lost_indexes(table: Table, altered: int, action: ast.ChangeAttributes) -> Table:
+    """The rewrite would build these indexes, so they cannot wait for `execution.dependents`."""
+    slots = next((part.slots for column in table.columns for part in column.type.parts() if part.oid == altered), None)
+    for index in table.indexes if slots is not None else ():
+        uses = (use for text in index.expressions for use in uses_in(text))
+        if any(use.oid == altered and use.member >= 0 and use.member not in (slots or ()) for use in uses):
+            if not any(getattr(each, "cascade", False) for each in action.actions):
+                raise still_needed("the attribute", [f"index {index.name} depends on the attribute"])
+            table = replace(table, indexes=tuple(each for each in table.indexes if each is not index))
+    return table
 
 
 def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, UserType]]:
@@ -468,7 +404,7 @@ def _dependent_types(finding: _Change, catalog: Catalog) -> Iterator[tuple[str, 
 
 
 def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
-    """The plan of DROP TYPE or DROP DOMAIN. CASCADE drops the `dependents_of_types`."""
+    """The plan of DROP TYPE or DROP DOMAIN."""
     catalog, named = tables.catalog, []
     for name in statement.names:
         if statement.if_exists and user_type_with_schema(_type_name(name)) is None:
@@ -477,124 +413,10 @@ def drop_type(statement: ast.DropType, tables: TableNames) -> plan.ChangeTypes:
             _, found = find_type(name, tables, only_domain=statement.kind == "domain")
             _refuse_multirange(found)
             named.append(found.oid)
-    dependent, what = list(dependents_of_types(named, catalog)), f"type {statement.names[0].name}"
-    if dependent and not statement.cascade:
-        raise still_needed(what, [f"{each} depends on {what}" for each in dependent])
-    tables.cascade(dependent)
-    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", (), drop=partial(steps_of_drop, named))
 
+    def is_named(own: UserType) -> bool:
+        return own.oid in named
 
-def dependents_of_types(named: Collection[int], catalog: Catalog, gone: Container[RelationKey] = ()) -> Iterator[str]:
-    """The domains, attributes, columns and views that are dropped with these types, outside the `gone` relations.
-
-    Other objects only lose the definitions that name the types (`execution.dependents`).
-    """
-    oids = _with_emptied(named, catalog)
-    for type_ in _all_types(catalog):
-        if not _is_lost(type_.type, type_, oids):
-            yield from (f"column {name} of composite type {type_.name}" for name in _lost(type_.attributes, oids))
-        elif type_.oid not in named and not _is_multirange(type_):
-            yield f"type {type_.name}"
-    for key, table in catalog.tables.items():
-        yield from (f"column {name} of table {shown(key)}" for name in _lost(table.columns, oids) if key not in gone)
-    yield from (f"view {shown(view.key)}" for view in _lost_views(oids, catalog) if view.key not in gone)
-
-
-def steps_of_drop(
-    named: Collection[int], current: Callable[[], Catalog], gone: Container[RelationKey] = ()
-) -> Iterator[plan.ChangeTypes]:
-    """The plans that drop these types and their dependents. The caller drops the `gone` tables afterwards.
-
-    Run each plan before asking for the next: several can change the same table, so each starts from the `current`
-    catalog. As in PostgreSQL, they need no privileges on the dependents. Raises `SqlError`.
-    """
-    tag, before = "DROP TYPE", current()
-    oids = _with_emptied(named, before)
-    # A materialized view is dropped with what it selects.
-    columns = {key: _lost(table.columns, oids) for key, table in before.tables.items() if table.query is None}
-    changes: dict[int, ast.ChangeAttributes] = {}
-    broken: set[Hashable] = set()
-    for type_ in _all_types(before):
-        if type_.oid not in oids and (names := _lost(type_.attributes, oids)):
-            changes[type_.oid] = ast.ChangeAttributes(_drops(names))
-            for definition, _ in routines.broken_by(type_, changes[type_.oid], before):
-                match definition.owner, definition.part:
-                    case Table(key=key) | View(key=key), _ if key in gone:
-                        pass
-                    case Table(key=key), Column(name=name, generated=str()):
-                        columns[key].append(name)
-                    case _:
-                        broken.add(definition.identity)
-    yield plan.ChangeTypes(tag, (), dropped_views=_lost_views(oids, before), dropped_definitions=frozenset(broken))
-    for key, names in columns.items():
-        if names and key not in gone:
-            yield from _dropping_columns(before.tables[key], names, before, current)
-    for schema in before.schemas.values():
-        for ordinal, type_ in enumerate(schema.types):
-            if type_.oid in changes:
-                tables = TableNames(current())
-                now = tables.catalog.schemas[schema.name]
-                step = _alter(tag, now, now.types[ordinal], changes[type_.oid], tables)
-                yield replace(step, tables=tuple(each for each in step.tables if each.key not in gone))
-    for schema in current().schemas.values():
-        kept = tuple(each for each in schema.types if not _is_lost(each.type, each, oids))
-        if kept != schema.types:
-            yield plan.ChangeTypes(tag, (replace(schema, types=kept),))
-
-
-def _dropping_columns(
-    table: Table, names: Iterable[str], before: Catalog, current: Callable[[], Catalog]
-) -> Iterator[plan.ChangeTypes]:
-    """ALTER TABLE binds the table's views, so those that an earlier step has broken must go first."""
-    tag, now = "DROP TYPE", current()
-    views = (Definition(view, None, view.query) for view in now.views_on((table.key,)) if before.routines)
-    broken = (each.identity for each in views if not routines.notes_of(each, now) and routines.notes_of(each, before))
-    yield plan.ChangeTypes(tag, (), dropped_definitions=frozenset(broken))
-    statement = ast.AlterTable(ast.TableName(table.schema, table.name, 0), False, _drops(names), 0)
-    planned = plan_alter_table(statement, TableNames(current()), ColumnIds())
-    assert isinstance(planned, plan.AlterTable)
-    yield plan.ChangeTypes(tag, (), tables=(planned,))
-
-
-def _all_types(catalog: Catalog) -> Iterator[UserType]:
-    return (each for schema in catalog.schemas.values() for each in schema.types)
-
-
-def _with_emptied(named: Collection[int], catalog: Catalog) -> set[int]:
-    """These types, and the composite types that lose all attributes with them. A composite type needs at least one."""
-    oids, new = set[int](), set(named)
-    while new:
-        oids |= new
-        left = (each for each in _all_types(catalog) if each.attributes and each.oid not in oids)
-        new = {each.oid for each in left if len(_lost(each.attributes, oids)) == len(each.attributes)}
-    return oids
-
-
-def _is_lost(type_: SqlType, domain: UserType | None, oids: Collection[int]) -> bool:
-    """Whether a type is one of the dropped types, or an array, a multirange or a domain of one."""
-    single = type_.element or type_
-    bases = domain.lineage() if domain else ()
-    return single.oid in oids or (single.subtype or single).oid in oids or any(each.oid in oids for each in bases)
-
-
-def _lost(columns: Iterable[Column | ViewColumn], oids: Collection[int]) -> list[str]:
-    return [each.name for each in columns if _is_lost(each.type, each.domain, oids)]
-
-
-def _lost_views(oids: Collection[int], catalog: Catalog) -> tuple[View, ...]:
-    names = {
-        Name(Kind.TYPE, schema.name, each.name)
-        for schema in catalog.schemas.values()
-        for each in schema.types
-        if _is_lost(each.type, each, oids)
-    }
-    views = {
-        key: view
-        for key, view in with_pauses(catalog.views.items())
-        if _lost(view.columns, oids) or not names.isdisjoint(names_in(view.query))
-    }
-    return tuple((views | {view.key: view for view in catalog.views_on(views)}).values())
-
-
-def _drops(names: Iterable[str]) -> tuple[ast.DropColumn, ...]:
-    return tuple(ast.DropColumn(ast.Identifier(name, 0), if_exists=True, cascade=True, position=0) for name in names)
+    schemas = (each for each in catalog.schemas.values() if any(map(is_named, each.types)))
+    kept = tuple(replace(each, types=tuple(filterfalse(is_named, each.types))) for each in schemas)
+    return plan.ChangeTypes(f"DROP {statement.kind.upper()}", kept)

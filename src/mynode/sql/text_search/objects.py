@@ -126,13 +126,14 @@ def name_of(found: Configuration | Dictionary) -> str:
     return quoted(found.name) if found.schema == BUILT_IN else f"{quoted(found.schema)}.{quoted(found.name)}"
 
 
-def _object(type_: SqlType, name: str, additions: Additions) -> Configuration | Dictionary:
+def object_named(type_: SqlType, name: str, additions: Additions) -> Configuration | Dictionary:
+    """The object that a `regconfig` or a `regdictionary` names. Raises as `configuration` does."""
     return configuration(additions, name) if type_ is REGCONFIG else dictionary(additions, name)
 
 
 def full_name(type_: SqlType, name: str, additions: Additions) -> str:
     """The value of `regconfig` or `regdictionary` for a name or an oid. Raises as `configuration` does."""
-    return name_of(_object(type_, name, additions))
+    return name_of(object_named(type_, name, additions))
 
 
 @cache
@@ -141,7 +142,7 @@ def cast_function(source: SqlType, target: SqlType) -> Function:
 
     def convert(context: ExecutionContext, value: Value) -> Value:
         if target not in SEARCH_NAMES:
-            return _object(source, str(value), additions_of(context)).id
+            return object_named(source, str(value), additions_of(context)).id
         try:
             return full_name(target, str(value), additions_of(context))
         except UndefinedObjectError:
@@ -154,7 +155,7 @@ def cast_function(source: SqlType, target: SqlType) -> Function:
 
 def needed_for(type_: SqlType, name: Value, additions: Additions) -> Additions:
     """Copies of the objects that a name can mean: all, if the name is None because it is not constant."""
-    found = None if name is None else _object(type_, str(name), additions)
+    found = None if name is None else object_named(type_, str(name), additions)
     if found is not None and found.schema == BUILT_IN and found.id != UNACCENT_OID:
         return NO_ADDITIONS
     if type_ is REGCONFIG:

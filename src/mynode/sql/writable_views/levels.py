@@ -7,13 +7,14 @@ from collections.abc import Collection, Sequence
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, WindowingError
 from mynode.relation.catalog import Catalog
+from mynode.relation.definitions import is_bound
 from mynode.relation.names import RelationKey
 from mynode.relation.schema import Table, View
 from mynode.sql.binding.aggregate_calls import names_aggregate
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.bound_trees import loaded, written_text
 from mynode.sql.binding.names import TableNames, domain_named, resolve_type
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.catalog.bound_views import bound_view
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn
 from mynode.sql.planning.stored_selects import binding
 from mynode.sql.syntax import ast
@@ -48,10 +49,11 @@ def level_of(view: View, catalog: Catalog) -> Level | str:
 
 
 def _level(view: View, catalog: Catalog) -> Level | str:
-    bound = bound_view(view, catalog)
-    if bound is None:
-        return _NOT_SINGLE
-    query, select = bound.tree, bound.tree.body
+    inner, ids = TableNames(catalog, only_defines=True).in_view(view), ColumnIds()
+    if written_text(view.query) is not None and is_bound(view.query):
+        return "that could not be converted"
+    query = loaded(view.query, view)
+    select = query.body
     if not isinstance(select, ast.Select):
         return "containing UNION, INTERSECT, or EXCEPT" if isinstance(select, ast.SetOperation) else _NOT_SINGLE
     sorted_by = (node for node in ast.walk(query.order_by) if isinstance(node, ast.FunctionCall))
@@ -66,16 +68,16 @@ def _level(view: View, catalog: Catalog) -> Level | str:
         if is_there:
             return f"containing {what}"
     named = select.sources[0] if len(select.sources) == 1 else None
-    inner, ids = TableNames(catalog, only_defines=True).in_view(view), ColumnIds()
-    if not isinstance(named, ast.NamedTable) or (use := inner.bound(named.table)) is None:
+    if not isinstance(named, ast.NamedTable):
         return _NOT_SINGLE
-    below = catalog.views[use.table].as_table if use.table in catalog.views else catalog.tables.get(use.table)
-    items = tuple(item.expression for item in select.items if isinstance(item, ast.SelectExpression))
+    key = inner.key(named.table)
+    below = catalog.views[key].as_table if key in catalog.views else catalog.tables.get(key)
+    items = tuple(each for item in select.items for each in _expressions_of(item, named))
     if below is None or below.query is not None or len(items) != len(view.columns):
         return _NOT_SINGLE
     row = ids.of_table(below, below.name)
     try:  # The view is valid, so only these functions can make a row's binder fail.
-        with binding(named, below, row, inner, ids) as binder:
+        with binding(view, named, below, row, inner, ids) as binder:
             plain = [_without_own_cast(item, binder, row, below) for item in items]
             values = list(map(binder.bind, plain))
     except GroupingError, WindowingError, FeatureNotSupportedError:
@@ -85,6 +87,13 @@ def _level(view: View, catalog: Catalog) -> Level | str:
         for item, value in zip(plain, values, strict=True)
     )
     return Level(view, named, items, select.where, below, ordinals)
+
+
+def _expressions_of(item: ast.SelectItem, named: ast.NamedTable) -> list[ast.Expression]:
+    """`*` stands for the columns that the view knows."""
+    if isinstance(item, ast.SelectExpression):
+        return [item.expression]
+    return [ast.ColumnReference(None, name, 0) for name, _ in (named.known and named.known.columns) or ()]
 
 
 def _without_own_cast(item: ast.Expression, binder: Binder, row: Sequence[PlanColumn], below: Table) -> ast.Expression:

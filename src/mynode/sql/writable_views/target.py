@@ -147,7 +147,7 @@ class _Through(Target):
     ) -> Iterator[tuple[Level, Expression | None, list[Pending], list[Pending], Sequence[PlanColumn]]]:
         """From the table upwards: each level, its WHERE with its sub-queries, its computed columns, and its row."""
         for level, inner in zip(reversed(self._levels), reversed(self._names), strict=False):
-            with binding(level.named, level.below, row, inner, self._ids, key, is_new=is_new) as binder:
+            with binding(level.view, level.named, level.below, row, inner, self._ids, key, is_new=is_new) as binder:
                 condition = binder.row_filter(level.where, "WHERE") if level.where and with_conditions else None
                 pending = binder.take_pending()
                 row = [

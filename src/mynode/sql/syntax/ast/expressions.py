@@ -59,6 +59,7 @@ class TypeName(Located):
         schema: given only for user-defined types.
         collation: after COLLATE in a definition, unless that is "C" or an alias of it.
         is_built_in: it has `pg_catalog.`, is a keyword, or has no schema in a stored text. No user's type hides it.
+        oid: in a stored definition, that of the user-defined type or the table that it means.
     """
 
     name: str
@@ -68,6 +69,7 @@ class TypeName(Located):
     schema: str | None = None
     collation: CollationName | None = None
     is_built_in: bool = False
+    oid: int | None = None
 
     @property
     def identifier(self) -> str:
@@ -399,7 +401,9 @@ class FunctionCall(Located):
         variadic: the last argument is an array with the values of a VARIADIC parameter.
         is_built_in: it means a built-in function, because it has `pg_catalog.`, is a keyword, or has no schema in a
             stored text.
-        routine: the id of the only candidate, which a stored text can have in a comment: `public./*17*/f(x)`.
+        routine: in a stored definition, the id of the function that it means. An older text can have that in a
+            comment: `public./*17*/f(x)`.
+        has_keywords: it is written as in the standard, such as `trim(BOTH FROM a)` or `a AT TIME ZONE b`.
     """
 
     name: str
@@ -416,6 +420,7 @@ class FunctionCall(Located):
     variadic: bool = False
     is_built_in: bool = False
     routine: int | None = None
+    has_keywords: bool = False
 
 
 class RowValue(Located):

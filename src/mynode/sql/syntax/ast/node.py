@@ -25,5 +25,7 @@ class Located(Frozen):
 
 @cache
 def _meaning_of(kind: type[Located]) -> Callable[[object], object]:
-    compared = [name for name in kind.__struct_fields__ if not name.endswith(("position", "is_built_in"))]
+    compared = [
+        name for name in kind.__struct_fields__ if not name.endswith(("position", "is_built_in", "has_keywords"))
+    ]
     return attrgetter("__class__", *compared)

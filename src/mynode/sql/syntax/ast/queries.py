@@ -23,6 +23,19 @@ from mynode.sql.syntax.ast.windows import NamedWindow
 # --- FROM -----------------------------------------------------------------------------------------------------------
 
 
+class Known(Frozen):
+    """What the query of a stored definition sees of a table or a function in its FROM, whatever has changed since.
+
+    Attributes:
+        columns: the names by which it knows the columns that it uses, each with the column's key. That is a slot, the
+            name in a system table or a sequence, or the ordinal of a function with a slot of its rows. None for all.
+        qualified: as in `ColumnReference`, if the table had no alias. Then the alias is the name that it had.
+    """
+
+    columns: tuple[tuple[str, object], ...] | None
+    qualified: str | None = None
+
+
 class NamedTable(Located):
     """`table [[AS] alias [(columns)]]`. `columns` rename the first columns of the table, in FROM and USING only."""
 
@@ -30,6 +43,7 @@ class NamedTable(Located):
     alias: str | None
     columns: tuple[Identifier, ...]
     position: int
+    known: Known | None = None
 
 
 class DerivedTable(Located):
@@ -63,6 +77,7 @@ class FunctionTable(Located):
     columns: tuple[Identifier, ...]
     position: int
     types: tuple[TypeName, ...] = ()
+    known: Known | None = None
 
 
 class JoinKind(Enum):

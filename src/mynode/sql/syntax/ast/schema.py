@@ -16,16 +16,16 @@ from mynode.sql.syntax.ast.user_types import AddLabel, RenameLabel
 
 
 class StoredExpression(Frozen):
-    """A DEFAULT or CHECK expression, which the schema stores as text. It has no parameters.
+    """A DEFAULT or CHECK expression, which the schema stores. It has no parameters.
 
     Attributes:
-        text: the text in the statement.
-        is_copy: the text is from the catalog instead, so its calls keep their functions.
+        text: the text in the statement. For a copy of another table's definition, that definition.
+        columns: for such a copy, the slots and names of that table's columns.
     """
 
     expression: Expression
     text: str
-    is_copy: bool = False
+    columns: tuple[tuple[int, str], ...] | None = None
 
 
 # --- sequences ------------------------------------------------------------------------------------------------------

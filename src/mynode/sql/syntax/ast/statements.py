@@ -323,6 +323,13 @@ class LockTable(Located):
     position: int
 
 
+class UpgradeDefinitions(Located):
+    """`UPGRADE DEFINITIONS [OF table]`, which the migration runs (`mynode.upgrade.definitions`)."""
+
+    table: TableName | None
+    position: int
+
+
 class Reindex(Located):
     """`REINDEX kind name`. The kind is `index`, `table`, `schema`, `database` or `system`."""
 
@@ -364,6 +371,7 @@ Statement: TypeAlias = (
     | SetConstraints
     | Maintain
     | Reindex
+    | UpgradeDefinitions
     | Call
     | RoutineStatement
     | ExtensionStatement

@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Final
+from collections.abc import Callable, Iterator, Sequence
+from typing import Any, Final
 
+from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 
 _SIMPLE: Final = frozenset((int, str, bool, type(None)))
@@ -16,6 +17,13 @@ def parts(node: object) -> Sequence[object]:
     if isinstance(node, tuple):
         return node
     return [getattr(node, name) for name in getattr(type(node), "__match_args__", ())]
+
+
+def rebuilt(tree: Any, change: Callable[[Any], object]) -> Any:
+    """The tree with `change` applied to each node, after its parts."""
+    if type(tree) is tuple:
+        return tuple([rebuilt(each, change) for each in tree])
+    return change(type(tree)(*[rebuilt(each, change) for each in parts(tree)])) if isinstance(tree, Frozen) else tree
 
 
 def walk(tree: object) -> Iterator[object]:

@@ -127,7 +127,8 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
     if is_word and name.value in _CALLS_WITH_WORDS and cursor.symbol != ")":
         function, spelled, *as_any_call = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
-        return replace(function_call(function, spelled, name.position), is_built_in=is_built_in or not as_any_call)
+        call = function_call(function, spelled, name.position)
+        return replace(call, is_built_in=is_built_in, has_keywords=False) if as_any_call else call
     is_built_in |= is_word and name.value in _KEYWORD_CALLS
     arguments: list[ast.Expression] = []
     names: list[str] = []
@@ -228,15 +229,15 @@ def parse_bare_call(cursor: Cursor) -> ast.Expression:
     called = function_call(token.value, (), token.position)
     if cursor.symbol != "(":
         return called
-    if token.symbol not in _WITH_PRECISION:
+    if token.symbol not in WITH_PRECISION:
         raise cursor.unsupported(f"a precision of {token.symbol} is")
     type_name = ast.TypeName(
-        _WITH_PRECISION[token.symbol], parse_type_arguments(cursor), token.position, is_built_in=True
+        WITH_PRECISION[token.symbol], parse_type_arguments(cursor), token.position, is_built_in=True
     )
     return ast.Cast(called, type_name, token.position)
 
 
-_WITH_PRECISION: Final = {
+WITH_PRECISION: Final = {
     "CURRENT_TIMESTAMP": "timestamp with time zone",
     "CURRENT_TIME": "time with time zone",
     "LOCALTIMESTAMP": "timestamp",
@@ -247,7 +248,7 @@ _WITH_PRECISION: Final = {
 
 def function_call(name: str, arguments: tuple[ast.Expression, ...], position: int) -> ast.FunctionCall:
     """A call of a built-in function, without DISTINCT, ORDER BY and the like."""
-    return ast.FunctionCall(name, arguments, False, False, None, (), position, is_built_in=True)
+    return ast.FunctionCall(name, arguments, False, False, None, (), position, is_built_in=True, has_keywords=True)
 
 
 # --- calls with words between their arguments -----------------------------------------------------------------------

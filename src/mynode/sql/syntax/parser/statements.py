@@ -15,7 +15,7 @@ from mynode.sql.syntax.parser.discard import parse_discard
 from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
-from mynode.sql.syntax.parser.names import parse_list, parse_type
+from mynode.sql.syntax.parser.names import parse_list, parse_table, parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
@@ -35,6 +35,13 @@ def parse_statement(cursor: Cursor) -> ast.Statement:
 def _unknown_statement(cursor: Cursor) -> SqlError:
     refuse(cursor)
     return cursor.error(*_SHOWN)
+
+
+def _parse_upgrade(cursor: Cursor) -> ast.UpgradeDefinitions:
+    position = cursor.advance().position
+    cursor.expect_word("DEFINITIONS")
+    has_table = cursor.token.text.upper() == "OF" and cursor.advance()
+    return ast.UpgradeDefinitions(parse_table(cursor) if has_table else None, position)
 
 
 def _parse_begin(cursor: Cursor) -> ast.Begin:
@@ -271,6 +278,7 @@ _STATEMENTS_BY_NAME: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     "reassign": _parse_privileges,
     "revoke": _parse_privileges,
     "lock": parse_lock,
+    "upgrade": _parse_upgrade,
     "vacuum": _parse_maintenance,
 }
 """Statements whose first word is not a keyword."""
