@@ -34,6 +34,7 @@ NOON = datetime(2026, 1, 2, 12, 0, 0, 7)
         ("NUMERIC(10, 2)", Decimal("1.50"), dbapi.NUMBER),
         ("TEXT", "é", dbapi.STRING),
         ("VARCHAR(3)", "abc", dbapi.STRING),
+        ("CHAR(3)", "a  ", dbapi.STRING),
         ("BYTEA", b"\0\xff", dbapi.BINARY),
         ("DATE", date(2026, 1, 2), dbapi.DATETIME),
         ("TIMESTAMP", NOON, dbapi.DATETIME),

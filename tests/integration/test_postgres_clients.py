@@ -391,6 +391,21 @@ async def test_asyncpg_gets_the_types_that_it_was_told(url: str) -> None:
     assert await in_thread(lambda: asyncio.run(work())) == (found, mixed)
 
 
+async def test_drivers_get_and_send_whole_types(url: str) -> None:
+    async def work() -> object:
+        connection = await asyncpg.connect(url)
+        await connection.execute(
+            "CREATE EXTENSION citext; CREATE DOMAIN age AS int; CREATE TYPE pet AS (kind CHAR(4), age age);"
+            "CREATE TABLE t (name CITEXT, pet pet, codes CHAR(2)[]); INSERT INTO t VALUES ('Ada', '(cat,3)', '{a}')"
+        )
+        pet, codes = await connection.fetchrow("SELECT pet, codes FROM t WHERE name = $1", "ADA")
+        await connection.close()
+        with psycopg.connect(url) as other:  # %b declares a TEXT, which is compared as one.
+            return tuple(pet), codes, other.execute("SELECT name = %s, name = %b FROM t", ("ADA", "ADA")).fetchone()
+
+    assert await in_thread(lambda: asyncio.run(work())) == (("cat ", 3), ["a "], (True, False))
+
+
 async def test_asyncpg_prepares_again_when_a_column_changes_its_type(url: str) -> None:
     async def work() -> list[object]:
         connection = await asyncpg.connect(url)

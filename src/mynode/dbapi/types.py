@@ -35,7 +35,7 @@ class TypeObject:
         return self._name
 
 
-STRING: Final = TypeObject("STRING", "text", "character varying", "bpchar", "name")
+STRING: Final = TypeObject("STRING", "text", "character varying", "character", "bpchar", "name")
 BINARY: Final = TypeObject("BINARY", "bytea")
 NUMBER: Final = TypeObject(
     "NUMBER", "boolean", "smallint", "integer", "bigint", "numeric", "real", "double precision", "oid"

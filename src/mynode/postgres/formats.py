@@ -216,15 +216,21 @@ def _binary(type_: SqlType) -> _Binary:
         encode_ranges, decode = binary.encode_ranges(bound.encode), binary.decode_ranges(type_, bound.decode)
         return _Binary(encode_ranges, lambda data: format_range(decode(data), format_text))
     if type_.fields:
-        entries = [(entry.oid, _binary(entry.base).encode) for _, entry in type_.fields]
+        entries = [((entry.domain or entry).oid, _encoder(entry)) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
         return _Binary(lambda value: encode(_record(value, type_)), partial(_record_text, type_))
     if type_.element is None and is_late_type(type_):
         return _Binary(*late_types.BINARY.get(type_, (text_of, _decode_text)))
     if type_.element is None:
         return _BINARY[type_]
-    element = _binary(type_.element.base)
-    return _Binary(binary.encode_array(type_.element.oid, element.encode), binary.decode_array(element.decode))
+    decode_element = _binary(type_.element.base).decode
+    encode_array = binary.encode_array((type_.element.domain or type_.element).oid, _encoder(type_.element))
+    return _Binary(encode_array, binary.decode_array(decode_element))
+
+
+def _encoder(whole: SqlType) -> Encode:
+    """For the binary format, in which rows and arrays name the types of their parts."""
+    return _binary(whole if whole.fields or whole.element else whole.base).encode
 
 
 def _encode_object(value: ObjectId | str) -> bytes:
@@ -318,7 +324,7 @@ def _shape(
         type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, bool(each), *origin))
         is_text = not each or type_ is TEXT or type_.base is BPCHAR
-        encoders.append(_text_encoder(type_) if is_text else _binary(type_.base).encode)
+        encoders.append(_text_encoder(type_) if is_text else _encoder(type_))
     return replies.columns(described), encoders
 
 

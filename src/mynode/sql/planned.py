@@ -64,7 +64,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
-from mynode.values.types import JSON, TEXT, Row, SqlType, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, is_composite, uncollated
 
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
@@ -394,6 +394,12 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
     return run
 
 
+def _for_clients(column: PlanColumn) -> SqlType:
+    """The binary form of a composite type tells the domains of its entries."""
+    type_ = column.declared_type
+    return deep(type_) if is_composite(type_.element or type_) else type_
+
+
 def _as_sent(whole: SqlType) -> Convert | None:
     """What adds the spaces of CHAR(n) values to a result, except where the column's description has the length."""
     return None if whole.modifiers else for_parts(whole, speller)
@@ -433,6 +439,6 @@ def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
 
 
 def _column_infos(columns: Sequence[PlanColumn]) -> TableColumns:
-    found = TableColumns(ColumnInfo.of(column.name, column.declared_type) for column in with_pauses(columns))
+    found = TableColumns(ColumnInfo.of(column.name, _for_clients(column)) for column in with_pauses(columns))
     found.origins = tuple(column.origin for column in columns)
     return found
