@@ -227,6 +227,8 @@ class SqlType:
         """The name in messages. A CHAR of any length is a `character`."""
         if self.domain is not None:
             return self.domain.name
+        if self.element in (BPCHAR, BIT):
+            return f"{self.element}[]"
         return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
     def __hash__(self) -> int:

@@ -164,7 +164,7 @@ def named_object(context: _Context, kind: SqlType, oid: int) -> ObjectId:
 
 def _name_of_built_in(context: _Context, type_: SqlType) -> str:
     shown = context.facts().format_type(type_.oid, None)
-    return shown if type_.element or shown.startswith("pg_catalog.") else str(type_)
+    return shown if shown.startswith("pg_catalog.") else str(type_)
 
 
 @cache
