@@ -20,6 +20,7 @@ drops it when the session has ended (`actors.auxiliary.sweeper`).
 from __future__ import annotations
 
 import re
+from collections.abc import Collection
 from contextvars import ContextVar
 from functools import lru_cache
 from typing import Final, NewType, TypeAlias
@@ -74,18 +75,24 @@ DEFAULT_PATH: Final = '"$user", public'
 
 
 class _PathOfRole(tuple[str, ...]):
-    """A search path in which a role's name has replaced `"$user"`."""
+    """A search path in which a role's name has replaced `"$user"`, or which lacks schemas that are closed to it."""
 
     written: SearchPath
     role: str
 
 
-def for_role(path: SearchPath, role: str) -> SearchPath:
-    """The search path while this is the current role."""
-    written = path.written if isinstance(path, _PathOfRole) else path
-    if "$user" not in written:
+def written_as(path: SearchPath) -> SearchPath:
+    """The search path as it is for any role."""
+    return path.written if isinstance(path, _PathOfRole) else path
+
+
+def for_role(path: SearchPath, role: str, closed: Collection[str] = ()) -> SearchPath:
+    """The search path while this is the current role, without the schemas that are `closed` to it."""
+    written = written_as(path)
+    if "$user" not in written and not closed:
         return written
-    resolved = _PathOfRole(role if name == "$user" else name for name in written)
+    names = (role if name == "$user" else name for name in written)
+    resolved = _PathOfRole(name for name in names if name not in closed)
     resolved.written, resolved.role = written, role
     return resolved
 

@@ -61,6 +61,7 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.reliance import Reliance
 from mynode.sql.binding.session_context import SessionContext, session_context
+from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.execution import prepared_calls
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
@@ -454,6 +455,7 @@ def _plan_for_values(value_types: ValueTypes, plan_with: Callable[[DeclaredTypes
 
 
 def _meaning_of(parsed: ParsedStatement, catalog: Catalog) -> _Meaning:
+    use_usable_path(catalog)
     return parsed.text, session_context(), catalog.database, catalog.basis, catalog.has_row_security and viewer()
 
 

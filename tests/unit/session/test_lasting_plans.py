@@ -100,7 +100,7 @@ def test_a_plan_follows_what_it_has_looked_up(sessions, sql, change, rows) -> No
     mine, other = sessions
     run(other, "CREATE SCHEMA s; CREATE VIEW w AS TABLE t; CREATE VIEW v AS TABLE w; CREATE SEQUENCE q")
     run(other, "CREATE TYPE e AS ENUM ('a'); CREATE TABLE p (a integer) PARTITION BY LIST (a)")
-    run(mine, f"SET search_path = s, public; {sql}")
+    run(mine, f"SET search_path = s, public, pg_catalog; {sql}")
     run(other, change)
     assert mine.execute(sql) == rows
 

@@ -26,6 +26,7 @@ from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, DATABASES, DATABAS
 from mynode.relation.references import IS_REPLICA
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import check_may_be_replica
+from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.catalog import facts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
@@ -256,6 +257,7 @@ class ExecutionContext(Struct):
                 reads.add_key(ACCESS_CHANGED)
                 reads.add_range(DATABASES, DATABASES_END)
             objects = self.kept[CatalogObjects] = objects_of(self.unrecorded_catalog())
+            use_usable_path(objects.catalog)
             use_types(objects.catalog)  # Definitions are bound before they are shown.
         return objects
 

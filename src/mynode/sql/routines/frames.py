@@ -31,6 +31,7 @@ from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.roles import viewer
 from mynode.sql.binding.session_context import session_context
+from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.engine import PreparedStatement, nested
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.functions.system import HAS_SET, settings_of
@@ -174,6 +175,7 @@ class Frame:
 
     def _shared(self) -> _Known:
         if self._effects != self.activation.effects:
+            use_usable_path(self.context.unrecorded_catalog())
             plans, key = plans_of(self.context.unrecorded_catalog()), (self._instance, session_context(), viewer())
             if (known := plans.get(key)) is None:
                 plans.put(key, len(self._instance.routine.body), known := _Known())
@@ -410,6 +412,6 @@ class Frame:
 
         return find() or engine.planning.get((id(catalog), key), find, make)
 
-    @staticmethod
-    def _key(sql: Sql, types: Sequence[SqlType]) -> object:
+    def _key(self, sql: Sql, types: Sequence[SqlType]) -> object:
+        use_usable_path(self.context.unrecorded_catalog())
         return sql, session_context(), *[types[slot] for slot in sql.slots]
