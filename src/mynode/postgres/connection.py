@@ -28,13 +28,13 @@ from mynode.base.sql_errors import (
     DuplicateCursorError,
     DuplicatePreparedStatementError,
     InvalidCursorNameError,
-    InvalidStatementNameError,
     SqlSyntaxError,
 )
 from mynode.postgres import copying, function_calls, replies
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
+from mynode.postgres.names import Names
 from mynode.postgres.portals import AHEAD_AT_MOST, Portal, Portals
 from mynode.postgres.requests import (
     Bind,
@@ -57,22 +57,21 @@ from mynode.postgres.requests import (
 )
 from mynode.postgres.rounds import Rounds
 from mynode.postgres.series import Located, Scripts, Series
-from mynode.postgres.session import PostgresSession, StatementFailed
-from mynode.postgres.statements import FORGETS, Description, Statement, is_copy
+from mynode.postgres.session import PostgresSession, StatementFailed, first_word
+from mynode.postgres.statements import Description, Statement, is_copy
 from mynode.postgres.switchboard import Line, Switchboard
 from mynode.session.api import Completion, ErrorInfo, StatementRequest, TransactionStatus, Value
 from mynode.session.settings import SPELLINGS
-from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted
-from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import locate_statements
 
 log = structlog.get_logger(__name__)
 
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""
-_CURSOR: Final = Statement("SELECT 1")
+_CURSOR: Final = "SELECT 1"
 """Stands for the query of an SQL cursor, which is already open."""
+_END_FAILED: Final = frozenset(("ABORT", "COMMIT", "END", "ROLLBACK"))
 _OF_UNNAMED_PORTAL: Final = (Execute("", 0), Execute("", 1), Describe(True, ""))
 
 
@@ -91,19 +90,20 @@ class PostgresConnection:
         self._switchboard = switchboard
         self._session = session
         self._scripts = scripts
-        self._statements: dict[str, Statement] = {}
-        self._portals: dict[str, Portal] = {}
+        self._names = session.client.names = Names(exchange.share.add)
+        self._statements, self._portals = self._names.statements, self._names.portals
+        self._bound: Portal | None = None
+        """The portal of the last `Bind`, until it is executed or has its snapshot."""
         self._runner = Portals(exchange, session)
         self._skips = False
-        self._unconfirmed: deque[tuple[Portal, str]] = deque(maxlen=AHEAD_AT_MOST)
-        """The names of statements that count as prepared only if the portal before them completes."""
+        self._unconfirmed: deque[tuple[Portal, str, Statement | None]] = deque(maxlen=AHEAD_AT_MOST)
+        """For each `Parse` that counts only if the portal before it completes: its name, and what that meant before."""
         exchange.share.named = self._statements, self._portals
         self._rounds = Rounds(session, self._statements, exchange.share.add, scripts)
         self._had_rounds = False
         """Whether a round came before the last other requests. Then the next request is probably a round again."""
         self._is_ready = False
         """Whether the last reply has told the client that it can send the next query."""
-        session.client.statements = partial(_listed, self._statements)
         session.follow_signals(wake=exchange.wake, stop=exchange.stop)
 
     async def serve(self) -> None:
@@ -130,14 +130,35 @@ class PostgresConnection:
             if self._skips and not isinstance(request, Sync):
                 continue
             try:
+                if self._bound is not None and type(request) not in (Execute, Describe):
+                    await self._take_snapshot(self._bound, request)
                 await self._answer(request)
             except (MyNodeError, StatementFailed) as error:
                 if isinstance(error, _ENDS):
                     raise
                 await self._fail(error, is_simple=_is_simple(request))
+                if isinstance(request, Sync):
+                    await self._sync()
             del request  # It may be long, and so may the parameters that a portal has just let go of.
             if self._exchange.share.named_bytes > LONG_BYTES and not self._exchange.peek():
                 self._exchange.share.count()
+
+    async def _take_snapshot(self, portal: Portal, request: Request) -> None:
+        """Do for the portal what its `Execute` would, since another request comes first.
+
+        Its statement is checked. A query gets its snapshot, unless it ends with this request.
+        """
+        in_block = self._session.status is TransactionStatus.OPEN
+        if isinstance(request, Flush) and (self._exchange.peek() is not None or not in_block):
+            return
+        self._bound, name = None, portal.name
+        ends = request == Close(True, name) or (isinstance(request, Sync) and not in_block)
+        is_replaced = not name and (isinstance(request, Query) or (isinstance(request, Bind) and not request.portal))
+        if self._session.status is TransactionStatus.FAILED and first_word(portal.statement.sql) not in _END_FAILED:
+            await self._session.refuse()
+        await self._description(portal.statement)
+        if portal.statement.may_be_query and not (ends or is_replaced):
+            await self._runner.open(portal)
 
     def _can_overtake(self, request: Request | None) -> bool:
         """Whether the request can be carried out while earlier statements still run."""
@@ -168,6 +189,9 @@ class PostgresConnection:
             case Bind():
                 await self._bind(request)
             case Execute():
+                if (bound := self._bound) is not None and bound.name != request.portal:
+                    await self._take_snapshot(bound, request)
+                self._bound = None
                 await self._execute(self._portal(request.portal), request.max_rows)
             case Query(sql):
                 await self._query(sql)
@@ -200,9 +224,11 @@ class PostgresConnection:
             raise
         except (MyNodeError, StatementFailed) as earlier:
             error = earlier
-        for portal, name in self._unconfirmed:
+        for portal, name, before in reversed(self._unconfirmed):
             if portal.completion is None:
                 self._statements.pop(name, None)
+                self._statements |= {} if before is None else {name: before}
+        self._bound = None
         self._unconfirmed.clear()
         failed = error if isinstance(error, StatementFailed) else StatementFailed(ErrorInfo.of(error))
         self._exchange.replies += replies.error(failed.error, where=failed.where)
@@ -333,7 +359,7 @@ class PostgresConnection:
         """In a transaction, the portal of a round outlasts it."""
         self._portals.clear()
         if self._session.is_in_transaction and not (is_closed or self._rounds.is_simple):
-            self._portals[""] = portal
+            self._names.bind(portal)
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
 
@@ -359,9 +385,6 @@ class PostgresConnection:
         self._ready()
 
     async def _run(self, text: str, *, is_last: bool) -> None:
-        if await self._has_forgotten(text):
-            self._exchange.replies += replies.command_complete("DEALLOCATE")
-            return
         if is_copy(text):
             await copying.Copying(self._exchange, self._session).run(text, is_last=is_last)
             return
@@ -371,6 +394,10 @@ class PostgresConnection:
 
     async def _parse(self, request: Parse) -> None:
         name = request.statement
+        if not name:
+            before, last = self._statements.pop("", None), self._portals.get("")
+            if last is not None and last.completion is None and self._runner.is_executed(last):
+                self._unconfirmed.append((last, "", before))
         if name and (old := self._statements.get(name)) and old.description:  # Without one, it may be invalid.
             raise DuplicatePreparedStatementError(f'prepared statement "{name}" already exists')
         sql = request.sql
@@ -382,39 +409,17 @@ class PostgresConnection:
         statement = Statement.prepared(sql, request.parameter_types)
         following = self._exchange.peek()
         if name and isinstance(following, Bind) and following.statement == name and self._is_retyped(request):
-            self._unconfirmed.append((self._portals[""], name))
+            self._unconfirmed.append((self._portals[""], name, None))
         elif name or not self._exchange.bind_follows():
             await self._description(statement)  # Errors must be reported now: the client may never run it.
         self._statements[name] = statement
         self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
 
-    def _statement(self, name: str) -> Statement:
-        found = self._statements.get(name)
-        if found is None:
-            what = f'prepared statement "{name}"' if name else "unnamed prepared statement"
-            raise InvalidStatementNameError(f"{what} does not exist")
-        return found
-
-    async def _has_forgotten(self, sql: str) -> bool:
-        """Forget a prepared statement of the protocol if this SQL deallocates it, as some drivers do.
-
-        Returns whether nothing more needs to be done. DEALLOCATE ALL and DISCARD ALL must also run in the session.
-        """
-        if FORGETS.match(sql) is None:
-            return False
-        match await in_turns(len(sql), partial(parse, sql)):
-            case ast.Deallocate(name=None) | ast.Discard(what="ALL"):
-                self._statements.clear()
-            case ast.Deallocate(name=str(name)) if name in self._statements:
-                del self._statements[name]
-                return True
-        return False
-
     def _portal(self, name: str) -> Portal:
         found = self._portals.get(name)
-        if found is None and name and self._session.status is TransactionStatus.OPEN:
-            return Portal(name, _CURSOR, is_open=True)
+        if found is None and name and name in self._session.client.cursors:
+            return Portal(name, Statement(_CURSOR), is_open=True)
         if found is None:
             raise InvalidCursorNameError(f'portal "{name}" does not exist')
         return found
@@ -423,13 +428,18 @@ class PostgresConnection:
         if statement.description is not None:
             return statement.description
         await self._runner.settle()
-        reply = await self._session.describe(statement.sql, statement.declared_types)
+        try:
+            reply = await self._session.describe(statement.sql, statement.declared_types)
+        except StatementFailed:
+            if self._statements.get("") is statement:  # Its `Parse` has failed, if only now.
+                del self._statements[""]
+            raise
         return statement.describe(reply.parameter_types or (), reply.columns or ())
 
     async def _bind(self, request: Bind) -> None:
-        statement = self._statement(request.statement)
-        if request.portal and request.portal in self._portals:
-            raise DuplicateCursorError(f'portal "{request.portal}" already exists')
+        statement = self._names.statement(request.statement)
+        if request.portal and (request.portal in self._portals or request.portal in self._session.client.cursors):
+            raise DuplicateCursorError(f'cursor "{request.portal}" already exists')
         self._portals.pop(request.portal, None)
         if statement.needs_description(request):
             await self._description(statement)
@@ -441,20 +451,19 @@ class PostgresConnection:
             values = await in_turns(length, partial(tuple, map(_decoded, decoders, with_pauses(request.values))))
         values = values[: statement.used]
         portal = Portal(request.portal, statement, values, request.result_formats, kept_bytes=ENTRY_BYTES + length)
-        self._portals[request.portal] = portal
-        self._exchange.share.add(portal)
+        self._names.bind(portal)
+        self._bound = portal
         self._exchange.replies += replies.BOUND
 
     async def _describe(self, name: str, *, is_portal: bool) -> None:
         if not is_portal:
-            statement = self._statement(name)
+            statement = self._names.statement(name)
             oids, columns = await self._description(statement)
-            statement.known_columns = columns
             self._exchange.replies += replies.parameter_types(oids)
             self._runner.tell_columns(columns, ())
             return
-        portal = self._portals.get(name)
-        if portal is None:
+        portal = self._portal(name)
+        if name not in self._portals:
             cursor = await self._session.describe(f"FETCH FROM {always_quoted(name)}")  # SQL cursors are portals, too.
             self._runner.tell_columns(cursor.columns or (), ())
         elif (
@@ -465,7 +474,6 @@ class PostgresConnection:
             portal.tells_columns = True  # Send the columns with the rows, which saves a request to the session.
         else:
             _, columns = await self._description(portal.statement)
-            portal.statement.known_columns = columns
             self._runner.tell_columns(columns, portal.formats)
 
     async def _execute(self, portal: Portal, max_rows: int) -> None:
@@ -482,8 +490,6 @@ class PostgresConnection:
         no_rows = replies.NO_ROWS if portal.tells_columns else b""
         if not sql.strip():
             self._exchange.replies += no_rows + replies.EMPTY_QUERY
-        elif await self._has_forgotten(sql):
-            self._exchange.replies += no_rows + replies.command_complete("DEALLOCATE")
         elif portal.completion is None and is_copy(sql):
             portal.completion = Completion("COPY", -1)
             self._exchange.replies += no_rows
@@ -495,9 +501,8 @@ class PostgresConnection:
         if not is_portal:
             self._statements.pop(name, None)
             return
-        portal = self._portals.pop(name, None)
-        if portal is not None:
-            await self._runner.close(portal)
+        self._portals.pop(name, None)
+        await self._runner.close(name)
 
     async def _sync(self) -> None:
         if not self._skips:
@@ -524,7 +529,3 @@ def _decoded(decode: Callable[[bytes], Value], data: bytes | None) -> Value:
 
 def _is_simple(request: Request) -> bool:
     return isinstance(request, (Query, FunctionCall)) or (isinstance(request, Malformed) and request.is_query)
-
-
-def _listed(statements: dict[str, Statement]) -> list[tuple[str, str, tuple[int, ...]]]:
-    return [(name, each.sql, each.parameter_oids) for name, each in statements.items() if name]

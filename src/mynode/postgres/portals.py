@@ -7,6 +7,8 @@
 | another statement in a transaction  | a normal statement: the rows after the limit wait here                       |
 | a short query without a portal name | the same, if the session prefers that (`session.short_statements`)           |
 
+A query has the snapshot of its `Bind`. Usually `Execute` follows at once; otherwise `open` makes it a cursor.
+
 If a client sends many statements at once (a pipeline), the node does not wait for the reply to each of them. Within a
 transaction, ordinary statements run ahead: the session gets them one after another, while this class keeps the messages
 that belong between their results. `settle` puts everything together:
@@ -80,6 +82,7 @@ class Portal(Struct):
         rows: the encoded rows after the limit of the last Execute.
         completion: how the statement ended, after it has run.
         encoders: one for each column.
+        number: how many portals were bound before it.
         kept_bytes: the portal's approximate size in memory, without its rows.
     """
 
@@ -93,11 +96,7 @@ class Portal(Struct):
     completion: Completion | None = None
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
-
-    @property
-    def known_columns(self) -> tuple[ColumnInfo, ...]:
-        """The columns that the client expects, unless it is told them."""
-        return () if self.tells_columns else self.statement.known_columns
+    number: int = -1
 
     def has_run(self, completion: Completion, columns: Sequence[ColumnInfo]) -> None:
         """Its whole result has been sent, in a round."""
@@ -225,7 +224,7 @@ class Portals:
         session = self._session
         if portal.completion is None:
             session.check_cancelled()
-            if not portal.is_open and await session.enter(portal.statement.sql, is_last=is_last):
+            if not portal.is_open and await session.enter(portal.statement.sql, is_last=is_last, is_simple=is_simple):
                 self._take_columns(portal, (), is_simple=is_simple)
                 self._exchange.replies += replies.command_complete("BEGIN")
                 return
@@ -233,6 +232,8 @@ class Portals:
             request = PortalRequest(portal.name, max_rows, portal.is_open) if is_cursor else None
             self._start(portal, request)
             sent = await self._receive(portal, max_rows, is_simple=is_simple)
+        elif session.status is TransactionStatus.FAILED:
+            await session.refuse()
         elif not portal.encoders and portal.completion is not _ALL_SENT:
             raise OperationRefusedError(f'portal "{portal.name}" cannot be run again')
         else:
@@ -263,10 +264,10 @@ class Portals:
             is_bulk=bool(more),
             portal=request,
             types=statement.parameter_types,
-            known_columns=portal.known_columns,
+            known_columns=statement.known_columns,
             takes_records=True,
             following=[
-                (each.statement.sql, each.parameters, each.statement.parameter_types, each.known_columns)
+                (each.statement.sql, each.parameters, each.statement.parameter_types, each.statement.known_columns)
                 for each in following
             ],
         )
@@ -283,10 +284,22 @@ class Portals:
         elif completion.notices:
             portal.completion = replace(completion, notices=())
 
-    async def close(self, portal: Portal) -> None:
-        """Close the portal and its cursor. (The session replaces an unnamed cursor by the next one.)"""
-        if portal.is_open and portal.name and self._session.status is TransactionStatus.OPEN:
-            await self._session.run(f"CLOSE {always_quoted(portal.name)}")
+    async def open(self, portal: Portal) -> None:
+        """Let a query take its snapshot, before its first `Execute`."""
+        await self.settle()
+        await self._session.enter(portal.statement.sql, is_last=False)
+        self._start(portal, PortalRequest(portal.name, 0, only_opens=True))
+        try:
+            completion = (await self._session.final_reply()).completion
+        except StatementFailed as failed:
+            raise failed.in_protocol(is_simple=False) from None
+        portal.is_open = completion is not None and completion.tag == "PORTAL"
+
+    async def close(self, name: str) -> None:
+        """Close the session's cursor with this name, if it has one. (It replaces an unnamed one by the next.)"""
+        if name and name in self._session.client.cursors:
+            self._session.start(f"CLOSE {always_quoted(name)}", portal=PortalRequest(name, 0, goes_on=True))
+            await self._session.final_reply()
 
     async def _receive(self, portal: Portal, max_rows: int, *, is_simple: bool) -> int:
         """Take the replies of the running statement, and send their rows up to the limit.
@@ -322,7 +335,7 @@ class Portals:
                     portal.completion = _without_portal(reply.completion)
                     portal.parameters, portal.kept_bytes = (), ENTRY_BYTES
                 return sent
-            if max_rows and sent == max_rows and not self._session.is_in_transaction:
+            if max_rows and sent == max_rows and not (portal.is_open or self._session.is_in_transaction):
                 await self._session.pass_over()
                 return sent
             if waiting_bytes > MAX_QUERY_BYTES:

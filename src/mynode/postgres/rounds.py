@@ -154,8 +154,7 @@ class Rounds:
 
     def _run(self, statement: Statement, codec: Codec, values: Row, rest: bytes) -> StatementRequest:
         self.statement, self._codec, self._values, self.rest, self._outcome = statement, codec, values, rest, None
-        known = () if codec.tells_columns else statement.known_columns
-        return self._session.request(statement.sql, values, codec.types, known, codec.max_rows)
+        return self._session.request(statement.sql, values, codec.types, statement.known_columns, codec.max_rows)
 
     def _parse(self, data: bytes) -> StatementRequest | None:
         end = 1 + _INT32(data, 1)[0]
@@ -193,11 +192,10 @@ class Rounds:
         if (located := _only_statement(text)) is None:
             return self._answered_query(replies.EMPTY_QUERY) if data in _PINGS else None
         offset, sql = located
-        if is_ordinary(sql) or (sql == "DISCARD ALL" and not any(self._statements)):  # as pools send it
-            return self._run_text(offset, sql, rest)
-        if (found := _DEALLOCATE.fullmatch(sql)) is None or not self._forget(found[1], rest):
-            return None
-        return self._answered_query(replies.command_complete("DEALLOCATE"), rest)
+        found = _DEALLOCATE.fullmatch(sql) if sql[:1] in "Dd" else None
+        if found and self._session.status is not TransactionStatus.FAILED and self._forget(found[1], rest):
+            return self._answered_query(replies.command_complete("DEALLOCATE"), rest)
+        return self._run_text(offset, sql, rest) if is_ordinary(sql) else None
 
     def _run_text(self, offset: int, sql: str, rest: bytes) -> StatementRequest:
         self._offset = offset
@@ -250,7 +248,7 @@ class Rounds:
         sql = "" if not left else series.statements[0][1] if series.is_simple else self._text_of(series.parts[0])
         if left and (not is_ordinary(sql) or session.leaves_implicit(sql) or session.client.is_cancelled):
             return None
-        series.is_implicit = not left or session.begins_implicit(sql, is_last=left == 1)
+        series.is_implicit = not left or session.begins_implicit(sql, is_last=left == 1, is_simple=series.is_simple)
         if series.is_implicit:
             self.statement = None if left else self.statement  # Its portal has ended with the last transaction.
             return session.implicit_request()
@@ -331,8 +329,7 @@ class Rounds:
             return None
         if not self._session.accept(reply, status):
             return None
-        known = columns if preparation.tells_types else ()
-        statement = Statement(shared.sql, shared.declared, shared.description, shared.used, shared.inferred, known)
+        statement = Statement(shared.sql, shared.declared, shared.description, shared.used, shared.inferred, columns)
         statement.shared, self._statements[preparation.name], self._preparation = shared, statement, None
         self._keep(statement)
         answer = replies.PARSED + told if preparation.tells_types else replies.PARSED

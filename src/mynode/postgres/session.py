@@ -20,8 +20,9 @@ from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from random import Random
-from typing import Final
+from typing import Final, NoReturn
 
 import structlog
 from msgspec.structs import replace as changed
@@ -34,6 +35,7 @@ from mynode.base.errors import (
     QueryCanceledError,
     ShuttingDownError,
 )
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
@@ -383,6 +385,11 @@ class PostgresSession:
             self.start(sql, declared=declared)
         return await self.next_reply()
 
+    async def refuse(self) -> NoReturn:
+        """Raises the `StatementFailed` that any query gets in the failed transaction."""
+        await self.describe("SELECT")
+        unreachable("a failed transaction describes no query")
+
     async def fail_transaction(self) -> None:
         """Mark the client's transaction as failed: after any error, PostgreSQL allows only a rollback.
 
@@ -396,24 +403,30 @@ class PostgresSession:
 
     # --- implicit transactions ---------------------------------------------------------------------------------------
 
-    async def enter(self, sql: str, *, is_last: bool) -> bool:
+    async def enter(self, sql: str, *, is_last: bool, is_simple: bool = False) -> bool:
         """Begin or leave an implicit transaction, as this statement requires. Call this before each statement.
 
         Returns whether the statement itself is done: it is a BEGIN, and the implicit transaction becomes the client's.
 
         Args:
             is_last: whether the client waits after this statement.
+            is_simple: whether it is a part of a `Query`.
         """
         if self.leaves_implicit(sql):
             return await self._leave_implicit(sql)
-        if self.begins_implicit(sql, is_last=is_last):
+        if self.begins_implicit(sql, is_last=is_last, is_simple=is_simple):
             await self.run("BEGIN")
             self._is_implicit = True
         return False
 
-    def begins_implicit(self, sql: str, *, is_last: bool) -> bool:
-        """Whether an implicit transaction must begin before this statement."""
-        return not (is_last or self.is_in_transaction) and first_word(sql) not in _CONTROL
+    def begins_implicit(self, sql: str, *, is_last: bool, is_simple: bool) -> bool:
+        """Whether an implicit transaction must begin before this statement.
+
+        One that cannot run in a transaction block may begin a pipeline. It is then committed at once.
+        """
+        if is_last or self.is_in_transaction or (word := first_word(sql)) in _CONTROL:
+            return False
+        return is_simple or word not in _MAY_RUN_ALONE or not _runs_alone(sql)
 
     def leaves_implicit(self, sql: str) -> bool:
         """Whether an implicit transaction is open, and this statement ends it or makes it the client's."""
@@ -459,9 +472,20 @@ class PostgresSession:
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in (*REPORTED, *FOR_FORMATTING)}
 _CONTROL: Final = frozenset(("BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE"))
+_MAY_RUN_ALONE: Final = frozenset(("ALTER", "CREATE", "DISCARD", "DROP", "REINDEX", "VACUUM"))
 _NOT_SQL: Final = "!"
 _ROLES_KEPT: Final = 14
 _WORD: Final = re.compile(r"\s*+([A-Za-z]++)(?![\w$])")
+
+
+def _runs_alone(sql: str) -> bool:
+    """Whether PostgreSQL refuses the statement in a transaction block."""
+    try:
+        words = [token.text.upper() for token in islice(tokenize(sql), 4)]
+    except SqlError:
+        return False
+    is_global = words[1:2] in (["ALL"], ["DATABASE"], ["SYSTEM"]) and words[:2] != ["ALTER", "DATABASE"]
+    return is_global or words[0] == "VACUUM" or "CONCURRENTLY" in words
 
 
 def first_word(sql: str) -> str:

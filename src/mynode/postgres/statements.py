@@ -26,9 +26,9 @@ Description: TypeAlias = tuple[tuple[int, ...], tuple[ColumnInfo, ...]]
 DECODERS_KEPT: Final = 128
 """A statement with more parameters does not remember how to read them."""
 _IS_COPY: Final = re.compile(r"(?>(?:\s++|--[^\n]*+(?:\n|$)|/\*(?s:.)*?\*/)*)copy\b", re.IGNORECASE)
-FORGETS: Final = re.compile(r"\s*+(?:deallocate|discard)\b", re.IGNORECASE)
 _WRITES: Final = frozenset(("INSERT", "UPDATE", "DELETE"))
 _RUN_AHEAD: Final = _WRITES | {"SELECT", "VALUES", "WITH"}
+_QUERIES: Final = frozenset(("SELECT", "VALUES", "WITH", "TABLE", "("))
 _RETURNING: Final = re.compile("returning", re.IGNORECASE)
 _SETS: Final = re.compile("set_config", re.IGNORECASE)
 """A query can call this function, for example to set the time zone in which later parameters are read."""
@@ -42,20 +42,21 @@ def is_copy(sql: str) -> bool:
 
 def is_ordinary(sql: str) -> bool:
     """Whether the statement concerns only the session, and not the protocol."""
-    return bool(sql.strip()) and FORGETS.match(sql) is None and not is_copy(sql)
+    return bool(sql.strip()) and not is_copy(sql)
 
 
 @dataclass
 class Statement:
-    """A statement that `Parse` has prepared.
+    """A statement that `Parse` or PREPARE has prepared.
 
     Attributes:
         declared: the oids of the types that the client has declared for the parameters; 0 where the server decides.
         description: the type oids of all parameters, and the columns, after the session was asked for them.
         used: how many of these parameters the statement has. A client can declare more, and then sends values for them.
         inferred: the types of these, as the session has described them.
-        known_columns: the columns that were last described to the client. Drivers remember them.
+        known_columns: the columns of its description, or of its first result. It fails if they change.
         codec: that of its last round. It depends on `description`.
+        prepare: the whole PREPARE, if SQL has made it.
         shared: an equal statement of all clients, which keeps the codec instead.
     """
 
@@ -67,6 +68,7 @@ class Statement:
     known_columns: tuple[ColumnInfo, ...] = ()
     codec: Codec | None = None
     shared: Statement | None = None
+    prepare: str = ""
     layout: object = None
     decoders: Sequence[Callable[[bytes], Value]] = ()
     """For the parameters of the last `Bind`, and of any other with the same `layout`."""
@@ -84,7 +86,7 @@ class Statement:
         declared = self.declared
         self.inferred = tuple(TEXT if type_ is UNKNOWN else type_ for type_ in types)
         oids = [oid or type_.oid for oid, type_ in zip(chain(declared, repeat(0)), self.inferred, strict=False)]
-        self.used, self.codec = len(oids), None
+        self.used, self.codec, self.known_columns = len(oids), None, self.known_columns or columns
         self.description = (*oids, *declared[len(oids) :]), columns
         return self.description
 
@@ -99,6 +101,11 @@ class Statement:
         return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
 
     @cached_property
+    def may_be_query(self) -> bool:
+        """Whether its portals may have a snapshot."""
+        return first_word(self.sql) in _QUERIES
+
+    @cached_property
     def is_only_write(self) -> bool:
         """Whether it changes rows and returns none, so that a limit for the rows means nothing."""
         return first_word(self.sql) in _WRITES and _RETURNING.search(self.sql) is None
@@ -111,7 +118,7 @@ class Statement:
     @property
     def kept_bytes(self) -> int:
         """Its approximate size in memory."""
-        return ENTRY_BYTES + len(self.sql)
+        return ENTRY_BYTES + len(self.sql) + len(self.prepare)
 
     @property
     def parameter_oids(self) -> tuple[int, ...]:

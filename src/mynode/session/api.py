@@ -2,10 +2,10 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+from collections.abc import Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
-from typing import Final, TypeAlias
+from typing import Final, Protocol, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError
 from mynode.base.frozen import Frozen
@@ -29,11 +29,13 @@ class Portal(Frozen):
         name: the name of the portal. A new portal without a name replaces the last one without a name.
         max_rows: the size of this portion; 0 for all remaining rows.
         goes_on: whether this continues an existing portal. Then the text and the parameters are ignored.
+        only_opens: whether a query only takes its snapshot, and returns no rows yet. Any other statement does nothing.
     """
 
     name: str
     max_rows: int
     goes_on: bool = False
+    only_opens: bool = False
 
 
 TypeNames: TypeAlias = tuple[str | None, ...]
@@ -99,6 +101,39 @@ def short_id(session: SessionId) -> str:
     return session[:4].hex()
 
 
+class ProtocolNames(Protocol):
+    """The prepared statements and the portals of a client of PostgreSQL's protocol; see `postgres.names`.
+
+    Attributes:
+        binds: how many portals it has ever bound.
+    """
+
+    binds: int
+
+    def prepare(
+        self, name: str, whole: str, sql: str, types: Sequence[SqlType], columns: tuple[ColumnInfo, ...]
+    ) -> None:
+        """Add the statement `sql` of the PREPARE `whole`. Raises `DuplicatePreparedStatementError`."""
+
+    def prepared(self, name: str) -> tuple[str, tuple[ColumnInfo, ...]]:
+        """A PREPARE of the statement, and the columns that it had then. Raises `InvalidStatementNameError`."""
+
+    def deallocate(self, name: str | None) -> None:
+        """Remove a statement; with None, all that have names. Raises `InvalidStatementNameError`."""
+
+    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool]]:
+        """For each named statement: its name, its text, the oids of its parameters, and whether PREPARE made it."""
+
+    def portal_names(self) -> Iterable[str]:
+        """The names of the portals."""
+
+    def close_portal(self, name: str) -> bool:
+        """Remove a portal. Returns whether there was one."""
+
+    def close_portals(self, binds: int = 0) -> None:
+        """Remove the portals that were bound after so many others."""
+
+
 @dataclass(slots=True, eq=False)
 class ClientState:
     """What a connection shares with its sessions. It refers to neither, so it keeps neither in memory.
@@ -106,7 +141,8 @@ class ClientState:
     Attributes:
         host: the client's IP address, or empty.
         secret: lets another node cancel its statements; see `SessionPort.cancel_elsewhere`.
-        statements: lists what its driver has prepared in PostgreSQL's protocol: name, text and oids of parameters.
+        names: given if it speaks PostgreSQL's protocol, and so has one session.
+        cursors: the names of that session's cursors. The connection only reads them.
         copy: how far its COPY is, while one runs.
         is_cancelled: set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work
             resets it.
@@ -114,7 +150,8 @@ class ClientState:
 
     host: str = ""
     secret: int | None = None
-    statements: Callable[[], Iterable[tuple[str, str, tuple[int, ...]]]] = tuple
+    names: ProtocolNames | None = None
+    cursors: Container[str] = ()
     copy: CopyProgress | None = None
     is_cancelled: bool = False
 

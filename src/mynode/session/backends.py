@@ -172,6 +172,7 @@ class Backend:
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""
         self.session, self.send, self.client, self.began = session, send, client, now
+        client.cursors = self._data.cursors.by_name
 
     def end(self) -> None:
         """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""

@@ -47,6 +47,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, SUPERUSER, Identity, use_identity
+from mynode.session import prepared_statements
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
@@ -203,6 +204,7 @@ class SessionData:
         "meaning",
         "needs_defaults",
         "number",
+        "result_types",
         "segment",
         "settled",
         "state",
@@ -231,6 +233,8 @@ class SessionData:
         self._own_names = _NO_NAMES
         """The application's settings that were ever set. After RESET they are empty, but they still exist."""
         self.cursors = Cursors()
+        self.result_types: dict[str, tuple[str, tuple[ColumnInfo, ...]]] = {}
+        """By name, each PREPARE that has run on this node, with its columns; see `prepared_statements`."""
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
         self.temporary: str | None = None
@@ -316,11 +320,22 @@ class SessionData:
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
-        return self.state.text_of(name)
+        return prepared_statements.find(self, name)[0]
 
     def has_cursor(self, name: str) -> bool:
-        """Whether the session has a cursor with this name."""
-        return name in self.cursors
+        """Whether the session has a cursor or a portal with this name."""
+        names = self.backend.client.names
+        return name in self.cursors or (names is not None and name in names.portal_names())
+
+    def close_cursor(self, name: str | None) -> None:
+        """Close a cursor or a portal; with None, all. Raises `InvalidCursorNameError`."""
+        names = self.backend.client.names
+        if name is None:
+            self.cursors.close_all()
+            if names is not None:
+                names.close_portals()
+        elif not (names is not None and names.close_portal(name)) or name in self.cursors:
+            self.cursors.close(name)
 
     def current_keys(self, name: str) -> Row | None:
         """See `SessionSettings.current_keys`."""
@@ -367,13 +382,18 @@ class SessionData:
     def mark(self) -> Mark:
         """The point to which `rollback_to` returns; see `marks`."""
         deferral = None if self.block is None else self.block.deferral.snapshot()
-        return Mark(self.state.settings, deferral, self.cursors.opened, self.locks.mark(), len(self.advisory.asked))
+        binds = 0 if (names := self.backend.client.names) is None else names.binds
+        return Mark(
+            self.state.settings, deferral, self.cursors.opened, self.locks.mark(), binds, len(self.advisory.asked)
+        )
 
     def rollback_to(self, mark: Mark, *, keeps_locks: bool = False) -> bool:
         """Return to the mark. The caller undoes the writes. Returns whether `set_variables` is needed."""
         if self.block is not None and mark.deferral is not None:
             self.block.deferral.restore(mark.deferral)
         self.cursors.rollback_to(mark.cursors)
+        if (names := self.backend.client.names) is not None and names.binds > mark.portals:
+            names.close_portals(mark.portals)
         del self.advisory.asked[mark.advisory :]
         if not keeps_locks:
             self.locks.release_to(mark.locks)
@@ -398,6 +418,8 @@ class SessionData:
         Returns the settings that a COMMIT keeps.
         """
         settings = self.state.settings.without_local()
+        if (names := self.backend.client.names) is not None:
+            names.close_portals()
         if self.block is not None:
             if settings is not self.block.settings and settings == self.block.settings:
                 settings = self.block.settings  # It may have its `context` already.
@@ -632,9 +654,9 @@ class SessionData:
     def statement_rows(self, table: str) -> tuple[str, list[Row]]:
         """See `SessionSettings.statement_rows`."""
         if table == CURSORS_TABLE:
-            return cursor_rows(self.cursors)
+            return cursor_rows(self.cursors, self.backend.client.names)
         if table == PREPARED_TABLE:
-            return prepared_rows(self.state.prepared, self.backend.client.statements())
+            return prepared_rows(self.state.prepared, self.backend.client.names)
         return self._others.statement_rows()
 
     def restore(self, encoded: bytes) -> None:

@@ -20,7 +20,6 @@ from typing import Final, assert_never
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     DeadlockError,
-    FeatureNotSupportedError,
     NoActiveTransactionError,
     SerializationFailureError,
     SqlError,
@@ -31,7 +30,7 @@ from mynode.session import copying
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
-from mynode.session.runner import Runner, as_of
+from mynode.session.runner import Runner, refuse_as_of
 from mynode.session.settings import Settings
 from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
@@ -62,10 +61,7 @@ class ExplicitTransactions:
         """Run a statement in the open transaction."""
         block.check_usable()
         block.check_may_run(parsed)
-        if (when := as_of(parsed)) is not None:
-            raise FeatureNotSupportedError(
-                "AS OF SYSTEM TIME is not supported inside a transaction", position=when.position
-            )
+        refuse_as_of(parsed)
         runner = self._runner
         coordinator = yield from runner.opened(block, takes_snapshot=not isinstance(parsed.ast, ast.LockTable))
         if block.deferral.is_copying and (done := (yield from self._copy(request, parsed, block, coordinator))):

@@ -25,6 +25,7 @@ class Mark(Struct):
     Attributes:
         deferral: the transaction's deferred constraints; None outside a transaction block.
         cursors, locks: see `Cursors.opened` and `HeldLocks.mark`.
+        portals: see `ProtocolNames.binds`.
         advisory: the length of `AdvisoryLocks.asked`.
     """
 
@@ -32,4 +33,5 @@ class Mark(Struct):
     deferral: Deferral | None
     cursors: int
     locks: int
+    portals: int
     advisory: int

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Mapping
 
+from mynode.session.api import ProtocolNames
 from mynode.session.cursors import Cursors
 from mynode.sql.catalog.types import format_type
 from mynode.sql.execution import prepared_calls
@@ -12,18 +13,19 @@ from mynode.sql.syntax.parser import parse
 from mynode.values.types import ObjectId, Row
 
 
-def cursor_rows(cursors: Cursors) -> tuple[str, list[Row]]:
+def cursor_rows(cursors: Cursors, names: ProtocolNames | None) -> tuple[str, list[Row]]:
     """The columns and rows of `pg_cursors`. psycopg closes a cursor only if it finds it there."""
-    return "name is_holdable is_binary is_scrollable", [
-        (name, cursor.holds, False, cursor.scrolls is not False) for name, cursor in cursors.items() if name
+    rows: list[Row] = [(name, each.holds, False, each.scrolls is not False) for name, each in cursors.items() if name]
+    rows += [
+        (name, False, False, False) for name in (names.portal_names() if names else ()) if name and name not in cursors
     ]
+    return "name is_holdable is_binary is_scrollable", rows
 
 
-def prepared_rows(
-    of_sql: Mapping[str, str], of_driver: Iterable[tuple[str, str, tuple[int, ...]]]
-) -> tuple[str, list[Row]]:
-    """The columns and rows of `pg_prepared_statements`. For PREPARE, only the declared types are listed."""
-    rows: list[Row] = [(name, text, _types(oids), False) for name, text, oids in of_driver]
+def prepared_rows(of_sql: Mapping[str, str], names: ProtocolNames | None) -> tuple[str, list[Row]]:
+    """The columns and rows of `pg_prepared_statements`. For MyNode's own clients, only declared types are listed."""
+    listed = names.listed() if names else ()
+    rows: list[Row] = [(name, text, _types(oids), from_sql) for name, text, oids, from_sql in listed]
     for name, text in of_sql.items():
         if isinstance(tree := parse(text), ast.Prepare):
             types = prepared_calls.declared_types(tree).values()

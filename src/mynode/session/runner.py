@@ -7,6 +7,7 @@ commits. All of them use a `Runner` for the statement itself.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
@@ -25,6 +26,7 @@ from mynode.base.sql_errors import (
     ActiveTransactionError,
     FeatureNotSupportedError,
     InvalidParameterValueError,
+    InvalidStatementNameError,
     SqlError,
 )
 from mynode.machine.outcomes import Committed, Refused
@@ -39,7 +41,7 @@ from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session import as_of as old_views
-from mynode.session import databases, repeated
+from mynode.session import databases, prepared_statements, repeated
 from mynode.session.api import (
     ColumnInfo,
     Completion,
@@ -314,10 +316,12 @@ class Runner:
             columns = TRACE_COLUMNS
         elif isinstance(parsed.control, ast.Execute):
             source = yield from self.source()
-            statement = self._engine.called(prepare := self._prepare(parsed.control), parsed.control)
-            _, columns = self._engine.describe(statement, source, self._engine.declared_by(prepare, source))
+            with suppress(InvalidStatementNameError):  # It may be prepared before EXECUTE runs.
+                statement = self._engine.called(prepare := self._prepare(parsed.control), parsed.control)
+                _, columns = self._engine.describe(statement, source, self._engine.declared_by(prepare, source))
         elif isinstance(parsed.control, ast.Fetch) and not parsed.control.moves:
-            columns = self.data.cursors.find(parsed.control.cursor).columns
+            cursor = self.data.cursors.by_name.get(parsed.control.cursor)  # It may be declared before FETCH runs.
+            columns = () if cursor is None else cursor.columns
         elif isinstance(parsed.control, ast.DeclareCursor):
             source = yield from self.source()
             types, _ = self._engine.describe(query_of(parsed, parsed.control, self._engine), source, declared)
@@ -344,8 +348,8 @@ class Runner:
         'x'). In a transaction block, `locked` computes the arguments.
         """
         self.data.check_usable()
-        prepare, block = self._prepare(call), self.data.block
-
+        whole, promised = prepared_statements.find(self.data, call.name)
+        prepare, block = self._engine.parse(whole), self.data.block
         statement = self._engine.called(prepare, call)
         bare = replace(request, sql=statement.text, parameters=(), parameter_types=(), more=())
 
@@ -354,6 +358,9 @@ class Runner:
                 transaction.notes.statements += 1  # The next run may get other values, so it must not be a recheck.
             context = self.context(transaction, request.parameters, self.now())
             values, types = self._engine.arguments(prepare, call, context)
+            if promised and (columns := self._engine.check_prepared(prepare, transaction)[1]) != promised:
+                read_catalog(transaction)  # The view may be older than the PREPARE.
+                check_columns(promised, columns)
             return replace(bare, parameters=values, parameter_types=types)
 
         if block is None:
@@ -613,3 +620,11 @@ class Runner:
 def as_of(parsed: ParsedStatement) -> ast.IntegerLiteral | ast.StringLiteral | None:
     """The AS OF SYSTEM TIME of a query, if it has one."""
     return parsed.ast.as_of if isinstance(parsed.ast, ast.Query) else None
+
+
+def refuse_as_of(parsed: ParsedStatement) -> None:
+    """For a statement in a transaction, or a cursor. Raises `FeatureNotSupportedError`."""
+    if (when := as_of(parsed)) is not None:
+        raise FeatureNotSupportedError(
+            "AS OF SYSTEM TIME is not supported inside a transaction", position=when.position
+        )

@@ -270,6 +270,10 @@ class Session:
         """Hand the statement to the part of the session that runs statements of its kind."""
         control, data = parsed.control, self.data
         block = data.block
+        if (portal := request.portal) is not None and control is None:
+            is_query = block is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only
+            if is_query or portal.goes_on or portal.only_opens:
+                return cursor_control.CursorControl(self._runner, self._engine).portal(request, parsed, portal)
         if control is not None:
             if isinstance(control, ast.TransactionControl):
                 return self._explicit.control(request, control)
@@ -281,9 +285,6 @@ class Session:
         if isinstance(parsed.ast, ast.Maintain) and parsed.ast.is_full:
             return self._vacuum_full(request, parsed)
         if block is not None:
-            if request.portal is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only:
-                cursors = cursor_control.CursorControl(self._runner, self._engine)
-                return cursors.portal(request, parsed, request.portal, block)
             if request.following:
                 return self._together(request, parsed, block)
             return self._explicit.run(request, parsed, block)
@@ -341,7 +342,7 @@ class Session:
         data, sql = self.data, request.sql
         if request.is_retry or request.more or request.following or not request.timeout_ms:
             return None
-        if request.portal is not None and (request.portal.name or request.portal.goes_on):
+        if request.portal is not None and (request.portal.name or request.portal.goes_on or request.portal.only_opens):
             return None
         if request.state is not None or data.state.settings.effective.is_tracing:
             return None

@@ -208,7 +208,7 @@ class Shortcut:
         is_generalized: bool,
     ) -> WriteResult:
         transaction, block = context.transaction, data.block
-        writes, key = transaction.writes, (request.known_columns, data.meaning, transaction.database)
+        writes, key = transaction.writes, (data.meaning, transaction.database)
         plan = self._plans.get(request.sql)
         if plan is None or plan.key != key or not plan.prepared.accepts(request.parameters, request.parameter_types):
             plan = self._prepare(request, transaction, key)
@@ -219,6 +219,8 @@ class Shortcut:
             elif not changes_catalog(transaction):
                 plan.valid = range(plan.catalog, max(plan.valid.stop, transaction.version + 1))
         prepared = plan.prepared
+        if (known := request.known_columns) and known is not prepared.columns:
+            check_columns(known, prepared.columns)
         most_bytes = writes.size_bytes + SHORT_WRITES_BYTES if may_write else 0
         # Without a read set, a transaction refuses the writes of routines.
         is_allowed = may_write or (prepared.is_read_only if transaction.record_reads else prepared.may_only_read)
@@ -312,7 +314,6 @@ class Shortcut:
         ):
             raise NeedsSessionError("the statement is neither a plain query nor a change of rows")
         prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
-        check_columns(request.known_columns or prepared.columns, prepared.columns)
         if len(self._plans) >= PLAN_CACHE_ENTRIES and request.sql not in self._plans:
             del self._plans[next(iter(self._plans))]
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)

@@ -15,6 +15,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import find_database
 from mynode.relation.roles import FOR_SUPERUSERS, GUARDED_SETTINGS
+from mynode.session import prepared_statements
 from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
 from mynode.session.autocommit import Autocommit
 from mynode.session.effects import OpenFreshView
@@ -65,16 +66,14 @@ class StateControl:
         if isinstance(control, _UNTRACED):
             self._data.tracing = None
         match control:
-            case ast.Prepare(name=name):
-                state = self._data.state.with_prepared(name, parsed.text)
-                source = yield from self._runner.source()
-                self._engine.check_prepared(parsed, source)
-                self._data.prepare(state)
+            case ast.Prepare():
+                description = self._engine.check_prepared(parsed, (yield from self._runner.source()))
+                prepared_statements.add(self._data, control, parsed.text, description)
                 yield self._runner.done(request, WriteResult(Completion("PREPARE", -1)), request.floor)
             case ast.Execute():
                 raise InvariantViolation("EXECUTE was resolved to its statement")
             case ast.Deallocate(name=name):
-                self._data.state = self._data.state.without_prepared(name)
+                prepared_statements.remove(self._data, name)
                 tag = "DEALLOCATE ALL" if name is None else "DEALLOCATE"
                 yield self._runner.done(request, WriteResult(Completion(tag, -1)), request.floor)
             case ast.SetVariable() | ast.SetTransaction():
@@ -130,7 +129,8 @@ class StateControl:
         """Reset everything but the database."""
         if self._data.block is not None:
             raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
-        self._data.cursors.close_all()
+        self._data.close_cursor(None)
+        prepared_statements.remove(self._data, None)
         self._data.backend.unlisten(None)
         self._data.advisory.unlock_all()
         self._data.state = SessionState(self._data.state.settings.reset(kept=(DATABASE,)))

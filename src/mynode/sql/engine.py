@@ -315,13 +315,16 @@ class SqlEngine:
             planned = self._plan(parsed, catalog, types_by_number(declared, catalog), source)
         return planned.parameter_types, planned.columns
 
-    def check_prepared(self, parsed: ParsedStatement, source: ReadView | Transaction) -> None:
-        """Check the statement of a PREPARE. Raises an `SqlError` if it is invalid."""
+    def check_prepared(self, parsed: ParsedStatement, source: ReadView | Transaction) -> Description:
+        """Describe the statement of a PREPARE. Raises an `SqlError` if it is invalid."""
         prepare = _prepare_of(parsed)
         statement = ParsedStatement(parsed.text, prepare.statement, is_read_only=False, control=None)
         use_types(self.catalog(source))
         with _errors_depend_on_catalog(source):
-            self._plan(statement, self.catalog(source), prepared_calls.declared_types(prepare), source)
+            declared = prepared_calls.declared_types(prepare)
+            planned = self._plan(statement, self.catalog(source), declared, source)
+        unused = (declared[number] for number in range(len(planned.parameter_types) + 1, len(declared) + 1))
+        return (*planned.parameter_types, *unused), planned.columns
 
     def called(self, prepare: ParsedStatement, call: ast.Execute) -> ParsedStatement:
         """The statement with the prepared one in place of this EXECUTE. Raises `WrongObjectTypeError`."""
