@@ -400,6 +400,8 @@ class Binder:
         if source is None:
             found = None if self._outer is None else self._outer._system_column(node)
             return found and as_outer(found, columns_in(found))
+        if source.reads is not None:
+            source.reads.need(None)
         if node.column == "xmax":
             return Constant(0, OID) if source.xmax is None else ColumnValue(source.xmax)
         if source.is_new and is_address:
@@ -447,7 +449,8 @@ class Binder:
             notes.rows[id(user)] = bound
         return bound
 
-    def _use(self, columns: Iterable[PlanColumn], position: int) -> None:
+    def _use(self, columns: Sequence[PlanColumn], position: int) -> None:
+        self._scope.note_read(columns)
         if not self.in_aggregate:
             self.bare_columns.extend((column, position) for column in columns)
 

@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.mvcc.locks import Locks, Modes
+from mynode.relation.acl import has_columns
 from mynode.relation.catalog import FIRST_NAME, Catalog
 from mynode.relation.databases import ALSO_FIRST
 from mynode.relation.dependencies import object_with
@@ -142,7 +143,7 @@ class TableNames:
         self.locked: Locks = {}
         self.skipping: set[RelationKey] = set()
         self.notices: list[Notice] = []
-        self.needs: dict[tuple[int, str, int | None], Need] = {}
+        self.needs: dict[tuple[int, str, int | None, int | None], Need] = {}
         self.reader: int | None = None
         self.in_policies: tuple[RelationKey, ...] = ()
 
@@ -166,11 +167,17 @@ class TableNames:
         key = row_prefix(table.id)
         self.locked[key] = self.locked.get(key, 0) | modes
 
-    def need(self, privilege: str, on: Object | UserType) -> None:
-        """Note that the statement needs a privilege on an object, and USAGE on its schema."""
+    def counts_columns(self, on: Table | View) -> bool:
+        """Whether privileges on single columns can matter for this table."""
+        return has_columns(on.grants) or self.catalog.present is not None
+
+    def need(self, privilege: str, on: Object | UserType, column: int | None = None) -> None:
+        """Note that the statement needs a privilege on an object or on a `Need.column`, and USAGE on its schema."""
+        if column is not None and isinstance(on, (Table, View)) and not self.counts_columns(on):
+            column = None
         if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
-        self.needs[id(on), privilege, self.reader] = Need(on, privilege, self.reader)
+        self.needs[id(on), privilege, self.reader, column] = Need(on, privilege, self.reader, column)
         if isinstance(on, (Table, View, Sequence)) and on.schema in self.catalog.schemas:
             self.need(USAGE, self.catalog.schemas[on.schema])
 

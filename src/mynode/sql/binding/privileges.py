@@ -90,6 +90,7 @@ class Need(NamedTuple):
     """A privilege on an object.
 
     Attributes:
+        privilege: its letter. If there are several, any one of them is enough.
         reader: the id of the role that needs it, if that is not the current one.
         column: the slot of the only column on which it is needed, or `ANY_COLUMN`.
     """
@@ -130,7 +131,11 @@ class Needs:
             if need.privilege == TEMPORARY and identity().restriction is not None:
                 raise InsufficientPrivilegeError("cannot create temporary table within security-restricted operation")
             reader = role if need.reader is None else role_with(catalog.roles, need.reader)
-            if reader is None or not has_privilege(catalog, reader, need.object, need.privilege, column=need.column):
+            letters = need.privilege or (OWNERSHIP,)
+            if not (
+                reader
+                and any(has_privilege(catalog, reader, need.object, each, column=need.column) for each in letters)
+            ):
                 raise denied(need.object, need.privilege)
         self.met_by.add(identity())
 
@@ -186,15 +191,32 @@ def hide_unreadable_rows(error: SqlError, catalog: Catalog) -> None:
     if error.subject is None or identity() is FIRST_IDENTITY:
         return
     tables = [table for table in catalog.tables.values() if table.name == error.subject.table]
-    keys = [key for table in tables for key in table.foreign_keys if key.name == error.subject.constraint]
-    tables += [catalog.tables[key.table] for key in keys]
-    if not all(reads_all(catalog, current_role(catalog), table) for table in tables):
+    name, role = error.subject.constraint, current_role(catalog)
+    quoted = [(table, _quoted_columns(table, name)) for table in tables]
+    for key in (key for table in tables for key in table.foreign_keys if key.name == name):
+        parent = catalog.tables[key.table]
+        quoted.append((parent, [at for at, each in enumerate(parent.columns) if each.name in key.referenced]))
+    if not all(reads_all(catalog, role, table, ordinals) for table, ordinals in quoted):
         error.detail = None
 
 
-def reads_all(catalog: Catalog, role: Role, table: Table) -> bool:
-    """Whether the role may read every row of the table."""
-    if not has_privilege(catalog, role, table, SELECT) or is_restricted(catalog, role, table):
+def _quoted_columns(table: Table, constraint: str | None) -> abc.Sequence[int] | None:
+    """The ordinals of a key's columns; None for constraints that quote whole rows or expressions."""
+    for key in filter(None, (table.primary_key, *table.foreign_keys)):
+        if key.name == constraint:
+            return key.columns
+    index = None if constraint is None else table.index(constraint)
+    is_plain = index is not None and not any(column.expression for column in index.columns)
+    return [column.ordinal for column in index.columns] if index and is_plain else None
+
+
+def reads_all(catalog: Catalog, role: Role, table: Table, ordinals: abc.Iterable[int] | None = None) -> bool:
+    """Whether the role may read every row of the table: all its columns, or those at these ordinals."""
+    slots = [each.slot for each in (table.columns if ordinals is None else map(table.columns.__getitem__, ordinals))]
+    may_read = has_privilege(catalog, role, table, SELECT) or all(
+        has_privilege(catalog, role, table, SELECT, column=slot) for slot in slots or (None,)
+    )
+    if not may_read or is_restricted(catalog, role, table):
         return False
     if (present := catalog.present) is None or (today := table_today(table, present)) is None:
         return True

@@ -7,7 +7,7 @@ column of the source `a`; `y` must be a column of exactly one source.
 from __future__ import annotations
 
 import difflib
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
 
@@ -86,6 +86,18 @@ class ColumnIds:
         )
 
 
+class Reads(Frozen):
+    """Turns the uses of a relation's columns into the privileges that they need.
+
+    Attributes:
+        slots: the slots of its columns, by the ids of their `PlanColumn`s.
+        need: takes the slot of a column that is read; None for a system column.
+    """
+
+    slots: Mapping[int, int]
+    need: Callable[[int | None], None]
+
+
 class Source(Frozen):
     """A table, view or sub-query in FROM.
 
@@ -103,6 +115,7 @@ class Source(Frozen):
         rows_of: what gives its whole row a named type, if anything does: a relation, or the result of a function.
         xmax: in the RETURNING of an upsert, a hidden column that is 1 for updated rows and 0 for inserted ones.
         joined: for the alias of a join, the sources that it hides. `FOR UPDATE` still locks them.
+        reads: given if the columns that the statement names decide which privileges it needs.
         is_locked: see `plan.Scan`.
         is_new: its rows are those that the statement has written, as in RETURNING.
     """
@@ -122,6 +135,15 @@ class Source(Frozen):
     is_locked: bool = False
     is_new: bool = False
     rows_of: Table | View | SqlType | None = None
+    reads: Reads | None = None
+
+    def note_read(self, columns: Collection[PlanColumn]) -> None:
+        """Note that the statement names these columns. Those of other sources are ignored."""
+        for column in columns if self.reads else ():
+            if self.reads and column.id in self.reads.slots:
+                self.reads.need(self.reads.slots[column.id])
+        for source in self.joined:
+            source.note_read(columns)
 
     @property
     def all_columns(self) -> tuple[PlanColumn, ...]:
@@ -152,6 +174,11 @@ class Scope(Frozen):
         for source in self.sources:
             pause_if_due()
             yield from source.columns
+
+    def note_read(self, columns: Collection[PlanColumn]) -> None:
+        """Call this for all columns that a name, a `*` or a whole row stands for. Otherwise they need no privilege."""
+        for source in self.sources:
+            source.note_read(columns)
 
     def with_nulls(self) -> Scope:
         """The same columns, all of which can be NULL, as keys can after GROUP BY ROLLUP."""

@@ -119,8 +119,8 @@ class _AccessChange:
     def _grant(self, statement: ast.Grant) -> tuple[Notice, ...]:
         if (kind := statement.objects.kind) not in _WITH_PRIVILEGES:
             raise FeatureNotSupportedError(f"privileges on {kind} are not supported", position=statement.position)
-        objects = list(self._objects(statement.objects, gives=not statement.revokes))
         granting = Granting(statement, self._catalog)
+        objects = list(self._objects(statement.objects, gives=not statement.revokes))
         for name in statement.objects.names or () if kind == "LARGE OBJECT" else ():
             large_objects.change_grants(self._context, name.name, granting)
         for on in objects:

@@ -25,10 +25,14 @@ from contextlib import AbstractContextManager, contextmanager, nullcontext
 from typing import TYPE_CHECKING
 
 from mynode.base.invariant import unreachable
+from mynode.relation.acl import lists_owner
 from mynode.relation.names import for_role, is_temporary, search_path, use_search_path
+from mynode.relation.references import Reference
 from mynode.relation.roles import (
     DEFINER,
+    DELETE,
     SUPERUSER_ID,
+    UPDATE,
     Identity,
     Restriction,
     identity,
@@ -37,7 +41,7 @@ from mynode.relation.roles import (
     use_identity,
 )
 from mynode.relation.schema import Table
-from mynode.sql.binding.privileges import current_role, is_member
+from mynode.sql.binding.privileges import current_role, denied, has_privilege, is_member
 
 if TYPE_CHECKING:
     from mynode.sql.execution.context import ExecutionContext
@@ -77,6 +81,18 @@ def as_owner(table: Table, context: ExecutionContext, *, is_action: bool = False
             if is_temporary(name) or (schema is not None and schema.owner in own and name != table.schema):
                 hidden.add(name)
     return _restricted(owner.name, Restriction(is_action, frozenset(hidden)), context)
+
+
+def check_action(reference: Reference, context: ExecutionContext, *, deletes: bool) -> None:
+    """Raises `InsufficientPrivilegeError` if the owner has given up the privilege that a foreign key's action needs."""
+    table = reference.defined_on
+    if lists_owner(table.grants):
+        catalog, child = context.unrecorded_catalog(), reference.child.table
+        owner = role_with(catalog.roles, table.owner) or unreachable("a table has an owner")
+        names = {child.columns[ordinal].name for ordinal in reference.child_columns}
+        slots: list[int | None] = [None] if deletes else [each.slot for each in table.columns if each.name in names]
+        if not all(has_privilege(catalog, owner, table, DELETE if deletes else UPDATE, column=each) for each in slots):
+            raise denied(table, DELETE if deletes else UPDATE)
 
 
 def as_before(who: Identity, context: ExecutionContext) -> AbstractContextManager[None]:

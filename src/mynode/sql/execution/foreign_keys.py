@@ -38,7 +38,7 @@ from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
 from mynode.sql.binding.late import partitions
-from mynode.sql.execution.acting import as_owner
+from mynode.sql.execution.acting import as_owner, check_action
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.deferral import reference_of
 from mynode.sql.execution.row_checks import RowCheck
@@ -284,9 +284,11 @@ class Consequences:
     def _change_children(self, reference: Reference, action: ReferentialAction, moves: Moves) -> None:
         """Carry out an action on a table without triggers."""
         table, children = self._foreign_keys.cascaded[reference.child.table.id], Backlog(self._context.memory)
+        deletes = action is ReferentialAction.CASCADE and None in moves.values()
+        check_action(reference, self._context, deletes=deletes)
         for key, row in self._children(reference, moves):
             children.append((*row, key))
-        if action is ReferentialAction.CASCADE and None in moves.values():
+        if deletes:
             self._delete(table.rows, children)
         elif children:
             with as_owner(reference.defined_on, self._context, is_action=True):

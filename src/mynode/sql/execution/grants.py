@@ -99,8 +99,6 @@ class Granting:
         found: dict[str, list[ast.Privilege]] = {}
         for privilege in self._statement.privileges:
             for column in privilege.columns:
-                if columns is not None:
-                    raise FeatureNotSupportedError("privileges on columns are not supported yet")
                 if columns is None:
                     raise InvalidGrantError("column privileges are only valid for tables and views")
                 if column.name in SYSTEM_COLUMNS and column.name not in columns:

@@ -97,14 +97,14 @@ def _warning(message: str) -> Notice:
 
 
 def value_rows(context: ExecutionContext) -> Iterator[Row]:
-    """The `VALUE_COLUMNS` of pg_stats. They quote values, so they cover only tables that the current role may read."""
+    """The `VALUE_COLUMNS` of pg_stats. They quote values, so they cover only columns that the current role may read."""
     catalog = context.unrecorded_catalog()
     role = current_role(catalog)
     for table in with_pauses(catalog.tables.values()):
         statistics = statistics_of(context.transaction, table.id)
-        if statistics is not None and reads_all(catalog, role, table) and catalog.present is None:
-            for column in with_pauses(table.columns):
-                if (found := statistics.column(column)) is not None:
+        if statistics is not None and catalog.present is None:
+            for ordinal, column in enumerate(with_pauses(table.columns)):
+                if reads_all(catalog, role, table, (ordinal,)) and (found := statistics.column(column)) is not None:
                     described = _described(column, found.values, statistics.summary.rows)
                     yield table.schema, table.name, column.name, table.partitioning is not None, *described
 

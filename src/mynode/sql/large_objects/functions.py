@@ -263,4 +263,4 @@ def _target(context: ExecutionContext, descriptor: Descriptor, command: str) -> 
     if descriptor.snapshot is not None:
         raise PrerequisiteStateError(f"large object descriptor {descriptor.number} was not opened for writing")
     transaction = writer_of(context, command)
-    return permitted(context, transaction, descriptor.oid, "")[0], transaction
+    return permitted(context, transaction, descriptor.oid, None)[0], transaction

@@ -8,10 +8,11 @@ UPDATE t SET a = a + 1 WHERE b = 2      Update(t)
 
 from __future__ import annotations
 
-from collections.abc import Collection, Container, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from types import NoneType
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES
@@ -26,7 +27,6 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.mvcc.locks import ROW_EXCLUSIVE
-from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Column, Identity, Table
 from mynode.sql import plan
 from mynode.sql.binding import partial_assignments
@@ -47,11 +47,13 @@ from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
-from mynode.sql.planning.targets import Target
+from mynode.sql.planning.targets import Target, assigned_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
 from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT
+
+_MAY_READ: Final = (ast.ColumnReference, ast.WholeRow, ast.Star, ast.OnConflict)
 
 
 class _ChangedRows(Frozen):
@@ -95,7 +97,22 @@ class ChangePlanner:
         """The plan of the statement. Raises an `SqlError` if the statement is invalid."""
         self._queries = self._queries.after_with(statement.common_tables, statement)
         target = self._target(statement)
-        match statement := target.translated(statement, self._queries):
+        target.need_for(statement, self._queries)
+        return self._planned(partial(self._change, target.translated(statement, self._queries)), statement, target)
+
+    def _planned[P](self, make: Callable[[Target], P], statement: object, target: Target) -> P:
+        """The SELECT policies come first in the plan, but only its end shows whether they hold. So this guesses."""
+        if not self._tables.may_have_policies or not target.table.has_row_security:
+            return make(target)
+        target.assumes_reads = any(isinstance(node, _MAY_READ) for node in ast.walk(statement))
+        planned = make(target)
+        if target.assumes_reads == target.is_read:
+            return planned
+        target.assumes_reads = target.is_read
+        return make(target)
+
+    def _change(self, statement: ast.Change, target: Target) -> plan.Insert | plan.Update | plan.Delete:
+        match statement:
             case ast.Insert():
                 return self._insert(statement, target)
             case ast.Update():
@@ -115,18 +132,14 @@ class ChangePlanner:
     def _guards(self, statement: ast.Insert | ast.Update, target: Target) -> tuple[plan.Guard, ...]:
         if not self._tables.may_have_policies:
             return target.guards()
-        return *policies.guards(statement, target.table, target.tables, self._ids), *target.guards()
+        own = policies.guards(statement, target.table, target.tables, self._ids, reads=target.assumes_reads)
+        return *own, *target.guards()
 
     # --- INSERT -------------------------------------------------------------------------------------------------------
 
     def _insert(self, statement: ast.Insert, target: Target) -> plan.Insert:
         table = target.table
-        target.need(INSERT)
         clause = statement.on_conflict
-        if clause is not None and clause.update is not None:
-            target.need(UPDATE)
-        if statement.returning or (clause is not None and (clause.columns or clause.constraint)):
-            target.need(SELECT)
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
@@ -142,7 +155,7 @@ class ChangePlanner:
         on_conflict = None if statement.on_conflict is None else self._on_conflict(target, statement.on_conflict)
         foreign_keys = references.of_insert(table, self._tables, self._ids)
         if statement.on_conflict is not None and statement.on_conflict.update is not None:
-            targets = _assigned_names(statement.on_conflict.update.assignments)
+            targets = assigned_names(statement.on_conflict.update.assignments)
             assigned = [table.ordinal_of(each.name) for each in targets]
             ordinals = _with_generated(table, [ordinal for ordinal in assigned if ordinal is not None])
             foreign_keys = references.of_update(table, ordinals, self._tables, self._ids) or foreign_keys
@@ -293,11 +306,14 @@ class ChangePlanner:
         table, name = target.for_updates, target.name
         names = conflicts.arbiters(table, clause)
         self._tables.intend(ROW_EXCLUSIVE, table)
+        for ordinal in conflicts.columns_of_arbiters(table, names) if clause.columns or clause.constraint else ():
+            target.read_stored(ordinal)
         if clause.update is None:
             return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
         (own, computed), (proposed, more) = target.source(present), target.source(excluded)
-        old, new = Source(name, own.columns, qualified=own.qualified), Source("excluded", proposed.columns)
+        old = Source(name, own.columns, qualified=own.qualified, reads=own.reads)
+        new = Source("excluded", proposed.columns, reads=proposed.reads)
         scope = side_by_side(Scope((old,)), Scope((new,)), clause.update.position)
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
         new_values = self._assignments(table, clause.update.assignments, binder, list(map(ColumnValue, present)))
@@ -317,7 +333,7 @@ class ChangePlanner:
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 
     def _update(self, statement: ast.Update, target: Target) -> plan.Update:
-        table, changed = target.table, self._changed_rows(statement, target, UPDATE)
+        table, changed = target.table, self._changed_rows(statement, target)
         binder = self._queries.binder(changed.scope, "UPDATE")
         new_values = self._assignments(
             target.for_updates, statement.assignments, binder, list(map(ColumnValue, changed.scan.columns))
@@ -414,7 +430,7 @@ class ChangePlanner:
         return with_attribute_rules(parts.changed(before, column.type, assignment.subscripts, new))
 
     def _delete(self, statement: ast.Delete, target: Target) -> plan.Delete:
-        table, changed = target.table, self._changed_rows(statement, target, DELETE)
+        table, changed = target.table, self._changed_rows(statement, target)
         node, others = changed.node, changed.source_columns()
         scope, computed = changed.scope, list[Pending]()
         if target.is_view:
@@ -427,13 +443,9 @@ class ChangePlanner:
         foreign_keys = references.of_delete(table, self._tables, self._ids)
         return plan.Delete(table, node, changed.repeats, foreign_keys, returning)
 
-    def _changed_rows(self, statement: ast.Update | ast.Delete, target: Target, privilege: str) -> _ChangedRows:
-        """Using a column other than as an assignment target counts as reading it."""
+    def _changed_rows(self, statement: ast.Update | ast.Delete, target: Target) -> _ChangedRows:
         table, name, named = target.table, target.name, statement.table
         sources, where = statement.sources, statement.where
-        target.need(privilege)
-        if where is not None or statement.returning or _reads_columns(statement):
-            target.need(SELECT)
         columns = self._ids.of_table(table, name)
         scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False), is_locked=True)
         self._tables.intend(ROW_EXCLUSIVE, table)
@@ -443,7 +455,8 @@ class ChangePlanner:
             else routines.rows_of_view(scan, target.tables, QueryPlanner(target.tables, self._parameters, self._ids))
         )
         if self._tables.may_have_policies:
-            node = policies.visible(node, scan, policies.commands_of(statement), target.tables, self._ids)
+            commands = (type(statement).__name__.upper(), *("SELECT",) * target.assumes_reads)
+            node = policies.visible(node, scan, commands, target.tables, self._ids)
         node, source = target.rows(node, scan)
         scope, others = Scope((source,)), Scope()
         if sources:
@@ -506,12 +519,6 @@ def _names_xmax(items: Sequence[ast.SelectItem]) -> bool:
     return any(isinstance(node, ast.ColumnReference) and node.column == "xmax" for node in ast.walk(items))
 
 
-def _reads_columns(statement: ast.Update | ast.Delete) -> bool:
-    """Whether an UPDATE computes new values from columns."""
-    assigned = statement.assignments if isinstance(statement, ast.Update) else ()
-    return any(isinstance(node, (ast.ColumnReference, ast.WholeRow, ast.Star)) for node in ast.walk(assigned))
-
-
 def _target_columns(table: Table, names: tuple[ast.Identifier, ...] | None) -> tuple[int, ...]:
     """The ordinals of the columns for the values of an INSERT."""
     if names is None:
@@ -552,15 +559,6 @@ def _cells(
     for target, node in cells.items():
         _refuse_generated(table.columns[target], statement, node.position)
     return cells
-
-
-def _assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -> Iterator[ast.Identifier]:
-    for assignment in assignments:
-        match assignment:
-            case ast.Assignment(column):
-                yield column
-            case ast.RowAssignment(columns):
-                yield from columns
 
 
 def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:

@@ -6,7 +6,7 @@ means both `t_pkey` and `t_a_key`.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Container, Sequence
 
 from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
@@ -20,7 +20,7 @@ from mynode.sql.binding.index_expressions import BoundIndex, bind_index_conditio
 from mynode.sql.binding.late import spellings
 from mynode.sql.binding.names import find_column
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, conjuncts, rewrite
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of, conjuncts, rewrite
 from mynode.sql.syntax import ast
 
 
@@ -67,6 +67,14 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
             position=clause.position,
         )
     return names
+
+
+def columns_of_arbiters(table: Table, names: Container[str]) -> set[int]:
+    """The ordinals of the columns that these constraints use. A conflict tells something about their values."""
+    row, key = ColumnIds().of_table(table, table.name), table.primary_key
+    indexes = (bound_index(table, index, row) for index in table.indexes if index.name in names)
+    used = columns_of([part for index in indexes for part in (*index.keys, index.condition) if part is not None])
+    return {*(key.columns if key and key.name in names else ()), *(at for at, each in enumerate(row) if each in used)}
 
 
 def _key(value: Expression) -> Expression:

@@ -13,6 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
+from functools import partial
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -28,6 +29,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
 )
 from mynode.relation import schema as relation
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.definitions import Use
 from mynode.relation.names import qualified, schema_of
 from mynode.relation.roles import SELECT
@@ -40,7 +42,7 @@ from mynode.sql.binding.notes import Merged, current_notes, note_columns, note_m
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.binding.row_values import all_entries
-from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.scope import ColumnIds, Reads, Scope, Source
 from mynode.sql.binding.subqueries import Pending, with_subqueries
 from mynode.sql.binding.whole_types import entry_types, whole_type
 from mynode.sql.catalog.objects import FIRST_ID
@@ -269,7 +271,7 @@ class FromPlanner:
             note_meaning(reference.table, sequence)
             return self._sequence(sequence, name, reference)
         table = self._tables.find_stored(reference.table)
-        self._tables.need(SELECT, table)
+        self._tables.need(SELECT, table, ANY_COLUMN)
         row_key = (
             self._ids.column(ROW_KEY, BYTEA, nullable=False) if self._locking or self._tables.may_name_ctid else None
         )
@@ -293,13 +295,19 @@ class FromPlanner:
             is_locked=scan.is_locked,
             rows_of=table,
         )
-        source = as_named(source, reference)
+        source = as_named(self._with_reads(source), reference)
         node = named_rows(scan, reference.table)
         if self._tables.may_have_policies:
             node = policies.visible(
                 node, scan, ("SELECT", "UPDATE") if locking else ("SELECT",), self._tables, self._ids
             )
         return Rows(node, Scope((source,)))
+
+    def _with_reads(self, source: Source) -> Source:
+        if not isinstance(on := source.rows_of, (Table, View)) or not self._tables.counts_columns(on):
+            return source
+        slots = {column.id: slot for column, slot in zip(source.columns, on.row_type.slots, strict=True)}
+        return replace(source, reads=Reads(slots, partial(self._tables.need, SELECT, on)))
 
     def _query(self, query: plan.QueryNode, is_view: bool, name: str, reference: ast.NamedTable) -> Rows:
         """A view or a common table."""
@@ -309,7 +317,7 @@ class FromPlanner:
             columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
             note_meaning(reference.table, view)
         source = Source(name, columns, qualified=qualified(schema_of(key), reference.table.name), rows_of=view)
-        return Rows(query, Scope((as_named(source, reference),)))
+        return Rows(query, Scope((as_named(self._with_reads(source), reference),)))
 
     def _sequence(self, sequence: relation.Sequence, name: str, reference: ast.NamedTable) -> Rows:
         """The only row of a sequence: its last number, and whether that number was used."""
@@ -380,6 +388,7 @@ class FromPlanner:
         joined = {column: column for source in scope.sources for column in source.columns}
         for name in names:
             sides = [_side_column(name, left.scope, "left"), _side_column(name, right.scope, "right")]
+            scope.note_read(sides)
             hidden.update(sides)
             compared.append(sides)
             note_columns(sides)

@@ -25,8 +25,9 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError, WrongObjectTypeError
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, ROW_SHARE, TABLE_MODES
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.dependencies import relations_below
-from mynode.relation.roles import INSERT, SELECT, UPDATE
+from mynode.relation.roles import DELETE, INSERT, SELECT, TRUNCATE, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.late import partitions
@@ -125,7 +126,7 @@ def locked_rows(query: ast.Query, scope: Scope, tables: TableNames) -> list[Lock
             if table.query is not None:
                 raise WrongObjectTypeError(f'cannot lock rows in materialized view "{table.name}"')
             tables.intend(ROW_SHARE, table)
-            tables.need(UPDATE, table)  # Otherwise a reader could keep writers waiting.
+            tables.need(UPDATE, table, ANY_COLUMN)  # Otherwise a reader could keep writers waiting.
             mode = max((clause.mode for clause in clauses), key=ROW_MODES.__getitem__)
             wait = max((clause.wait for clause in clauses), key=list(ast.LockWait).index)
             if wait is ast.LockWait.SKIP:
@@ -202,7 +203,7 @@ def with_locks(node: plan.QueryNode, locks: Sequence[Call], query: ast.Query) ->
 def lock_tables(statement: ast.LockTable, tables: TableNames) -> plan.LockTables:
     """LOCK TABLE. A view stands for the tables that it uses."""
     modes = TABLE_MODES[statement.mode]
-    privilege = SELECT if modes == ACCESS_SHARE else INSERT if modes == ROW_EXCLUSIVE else UPDATE
+    privilege = SELECT if modes == ACCESS_SHARE else INSERT * (modes == ROW_EXCLUSIVE) + UPDATE + DELETE + TRUNCATE
     found: list[Table] = []
     for name in statement.tables:
         view = tables.view(name)

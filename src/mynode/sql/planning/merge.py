@@ -8,11 +8,12 @@ WHEN NOT MATCHED THEN INSERT VALUES (s.id, s.n)         Join(LEFT, Scan(s), Scan
 from __future__ import annotations
 
 from collections.abc import Sequence
-from dataclasses import replace
+from functools import partial
 
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.locks import ROW_EXCLUSIVE
-from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
+from mynode.relation.acl import ANY_COLUMN
+from mynode.relation.roles import SELECT
 from mynode.sql import plan
 from mynode.sql.binding.late import policies
 from mynode.sql.binding.scope import Scope
@@ -36,16 +37,20 @@ class MergePlanner(ChangePlanner):
     def merge(self, statement: ast.Merge) -> plan.Merge:
         """The plan of the statement. Raises an `SqlError` if the statement is invalid."""
         self._queries = self._queries.after_with(statement.common_tables, statement)
-        target = self._merged_table(statement.table)
+        return self._planned(partial(self._merge, statement), statement, self._merged_table(statement.table))
+
+    def _merge(self, statement: ast.Merge, target: Target) -> plan.Merge:
         table, key = target.table, self._ids.column("(key)", TEXT, nullable=False)
         scan = plan.Scan(table, self._ids.of_table(table, target.name), key=key, is_locked=True)
         node = named_rows(scan, target.table_name)
-        if self._tables.may_have_policies:
+        if self._tables.may_have_policies and target.assumes_reads:
             node = policies.visible(node, scan, ("SELECT",), target.tables, self._ids)
         node, own = target.rows(node, scan)
         source = self._queries.rows(statement.sources)
         both = side_by_side(Scope((own,)), source.scope, statement.table.position)
         joined = self._joined(statement, source.node, node, both)
+        if all(each.action is None for each in statement.clauses):
+            target.need(SELECT, ANY_COLUMN)
         assigned: set[int] = set()
         parts = [
             self._clause(each, target, scan, both if each.is_matched else source.scope, assigned)
@@ -71,7 +76,6 @@ class MergePlanner(ChangePlanner):
         if view or table.query:
             raise FeatureNotSupportedError(f'cannot execute MERGE on relation "{table.name}"')
         target = Target(table, named, self._tables)
-        target.need(SELECT)
         self._tables.intend(ROW_EXCLUSIVE, table)
         return target
 
@@ -95,13 +99,12 @@ class MergePlanner(ChangePlanner):
             condition = binder.row_filter(clause.condition, "WHEN"), binder.take_pending()
         if action is None:
             return condition, ((), ())
+        target.need_for(action, self._queries)
         if isinstance(action, ast.Insert):
-            target.need(INSERT)
             binder = self._queries.binder(scope, "VALUES")
             return condition, (self._single_row(target.table, action, binder), binder.take_pending())
         row: list[Expression] = list(map(ColumnValue, scan.columns))
         binder = self._queries.binder(scope, "UPDATE")
-        target.need(UPDATE if isinstance(action, ast.Update) else DELETE)
         if isinstance(action, ast.Update):
             values = self._assignments(target.table, action.assignments, binder, row)
             assigned |= values.keys()
@@ -121,7 +124,6 @@ class MergePlanner(ChangePlanner):
         if ast.Delete in actions:
             changes.append(plan.Delete(table, old, False, references.of_delete(table, tables, ids), None))
         if isinstance(update := actions.get(ast.Update), ast.Update):
-            update = replace(update, where=statement.condition)
             changes.append(self._update_of(update, target, old, tuple(sorted(assigned)), None, repeats=False))
         if isinstance(insert := actions.get(ast.Insert), ast.Insert):
             new, keys = plan.ValueRows((), scan.table_columns), references.of_insert(table, tables, ids)

@@ -25,6 +25,7 @@ from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
     SqlSyntaxError,
 )
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
 from mynode.sql import plan
@@ -220,9 +221,9 @@ class QueryPlanner:
         view = self._tables.view(name)
         if view is None:
             return None
-        self._tables.need(SELECT, view)
+        self._tables.need(SELECT, view, ANY_COLUMN)
         if locking:
-            self._tables.need(UPDATE, view)
+            self._tables.need(UPDATE, view, ANY_COLUMN)
         return self.view(view, name, locking), True
 
     def view(self, view: View, name: ast.TableName, locking: Sequence[ast.Locking] = ()) -> plan.QueryNode:

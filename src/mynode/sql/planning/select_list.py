@@ -106,6 +106,7 @@ def _expanded(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Output
         known = scope.columns() if item.table is None else scope.source(item.table, item.position).columns
         columns = [column for column in known if not column.name.startswith(HIDDEN)]
         binder.bare_columns.extend((column, item.position) for column in columns)
+        scope.note_read(columns)
         note_columns(columns)
         return [Output(column.name, ColumnValue(column), column.whole_type) for column in columns]
     assert isinstance(item.expression, ast.Field)

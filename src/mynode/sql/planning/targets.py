@@ -2,13 +2,16 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import qualified
+from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.scope import Source
+from mynode.sql.binding.scope import Reads, Source
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.planning.queries import QueryPlanner
@@ -22,6 +25,8 @@ class Target:
         table: for a view with INSTEAD OF triggers, a table without an id stands in.
         with_defaults, for_updates: the table with the defaults that an INSERT uses, and those of `SET a = DEFAULT`.
         tables: the names by which the table was found. They know whose privileges and policies count.
+        is_read: whether the statement has used a column so far, other than to assign to it.
+        assumes_reads: whether it is planned with the SELECT policies, which hold if it turns out to be read.
     """
 
     is_view = False
@@ -29,6 +34,8 @@ class Target:
     def __init__(self, table: Table, named: ast.NamedTable, tables: TableNames) -> None:
         self.table = self.with_defaults = self.for_updates = table
         self.tables = tables
+        self.is_read = self.assumes_reads = False
+        self._named = table
         self.table_name = named.table
         self.name = named.alias or named.table.name
         self._qualified = None if named.alias else qualified(table.schema, table.name)
@@ -37,16 +44,54 @@ class Target:
         """The statement with the table's names for the columns that it assigns to."""
         return statement
 
-    def need(self, privilege: str) -> None:
-        """Note that the statement needs this privilege."""
-        self.tables.need(privilege, self.table)
+    def need(self, privilege: str, slot: int | None = None) -> None:
+        """Note that the statement needs this privilege on the relation that it names, or on a `Need.column` of it."""
+        self.tables.need(privilege, self.table, slot)
+
+    def need_for(self, statement: ast.Change, queries: QueryPlanner) -> None:
+        """Note the privileges for the change itself. The statement must not be `translated` yet."""
+        if isinstance(statement, ast.Delete):
+            self.need(DELETE)
+            return
+        privilege, columns = INSERT if isinstance(statement, ast.Insert) else UPDATE, self._named.columns
+        self.need(privilege, ANY_COLUMN)
+        if isinstance(statement, ast.Update):
+            self._need_names(UPDATE, assigned_names(statement.assignments))
+            return
+        self._need_names(INSERT, statement.columns or ())
+        if statement.columns is None and self._counts_columns():
+            for column in columns[: width_of(statement, queries)]:
+                self.need(INSERT, column.slot)
+        if statement.on_conflict is not None and statement.on_conflict.update is not None:
+            self._need_names(UPDATE, assigned_names(statement.on_conflict.update.assignments))
+
+    def _counts_columns(self) -> bool:
+        return self.tables.counts_columns(self.table)
+
+    def _need_names(self, privilege: str, names: Iterable[ast.Identifier]) -> None:
+        for name in names:
+            ordinal = self._named.ordinal_of(name.name)  # The planner reports an unknown name.
+            self.need(privilege, None if ordinal is None else self._named.columns[ordinal].slot)
+
+    def read(self, slot: int | None) -> None:
+        """Note that the statement reads this column of the relation that it names."""
+        self.is_read = True
+        self.need(SELECT, slot)
+
+    def read_stored(self, ordinal: int) -> None:
+        """Like `read`, for a column of `table`."""
+        self.read(self.table.columns[ordinal].slot)
+
+    def _reads(self, row: Sequence[PlanColumn]) -> Reads:
+        return Reads({each.id: column.slot for each, column in zip(row, self._named.columns, strict=True)}, self.read)
 
     def source(
         self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
     ) -> tuple[Source, list[Pending]]:
         """What expressions see of a row of the table, and the sub-queries that compute some of these columns."""
         oid, marker = self.table.id and self.table.oid, key if self.table.partitioning else None
-        return Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker, is_new=is_new), []
+        source = Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker, is_new=is_new)
+        return replace(source, reads=self._reads(row)), []
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         """Those of the scanned rows that the statement can change, and what expressions see of them."""
@@ -56,3 +101,27 @@ class Target:
     def guards(self) -> tuple[plan.Guard, ...]:
         """The CHECK OPTIONs."""
         return ()
+
+
+def width_of(statement: ast.Insert, queries: QueryPlanner) -> int:
+    """How many values each new row has."""
+    match source := statement.source:
+        case ast.Values():
+            return len(source.rows[0])
+        case ast.CopiedRow():
+            return len(source.values)
+        case ast.ConstantRows():
+            return len(source.columns)
+        case ast.Query():
+            return len(queries.open_query(source).columns)
+    return 0
+
+
+def assigned_names(assignments: Sequence[ast.Assignment | ast.RowAssignment]) -> Iterator[ast.Identifier]:
+    """The columns after SET."""
+    for assignment in assignments:
+        match assignment:
+            case ast.Assignment(column):
+                yield column
+            case ast.RowAssignment(columns):
+                yield from columns

@@ -2,7 +2,6 @@
 
 from mynode.sql.policies.catalog_tables import FILLINGS as FILLINGS
 from mynode.sql.policies.catalog_tables import expression as expression
-from mynode.sql.policies.conditions import commands_of as commands_of
 from mynode.sql.policies.conditions import guards as guards
 from mynode.sql.policies.conditions import merged as merged
 from mynode.sql.policies.conditions import visible as visible

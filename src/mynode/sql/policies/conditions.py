@@ -144,28 +144,20 @@ def merged(
 ) -> Expression:
     """A value of a MERGE's action. It fails for a visible row that the action may not change. Extends `pending`."""
     policies = _Policies(scan.table, scan.table_columns, tables, ids)
-    checks = policies.required(commands_of(action)[0], of_new=False, what="target row", kind=" (USING expression)")
+    checks = policies.required(
+        type(action).__name__.upper(), of_new=False, what="target row", kind=" (USING expression)"
+    )
     pending += policies.pending
     types = (*[BOOLEAN] * len(checks), value.type)
     last = Function("policy", types, value.type, lambda *values: values[-1], strict=False, nullable=True)
     return Call(last, (*checks, value)) if checks else value
 
 
-def commands_of(statement: ast.Change) -> tuple[str, ...]:
-    """The statement's own command, and SELECT if it reads columns."""
-    parts: tuple[object, ...] = (statement.returning,)
-    if isinstance(statement, ast.Insert):
-        clause = statement.on_conflict
-        reads = clause is not None and bool(clause.columns or clause.constraint)
-    else:
-        reads, parts = False, (*parts, statement.where, getattr(statement, "assignments", ()), statement.sources)
-    reads |= any(isinstance(node, (ast.ColumnReference, ast.WholeRow, ast.Star)) for node in ast.walk(parts))
-    return type(statement).__name__.upper(), *("SELECT",) * reads
-
-
-def guards(statement: ast.Insert | ast.Update, table: Table, tables: TableNames, ids: ColumnIds) -> list[plan.Guard]:
-    """The checks of new rows, and of the existing row in ON CONFLICT DO UPDATE."""
-    own, *read = commands_of(statement)
+def guards(
+    statement: ast.Insert | ast.Update, table: Table, tables: TableNames, ids: ColumnIds, *, reads: bool
+) -> list[plan.Guard]:
+    """The checks of new rows, and of the existing row in ON CONFLICT DO UPDATE. `reads`: also for SELECT."""
+    own = type(statement).__name__.upper()
     moments = [(plan.Moment.INSERTED if own == "INSERT" else plan.Moment.UPDATED, own)]
     if isinstance(statement, ast.Insert) and statement.on_conflict and statement.on_conflict.update:
         moments += [(plan.Moment.CONFLICTING, "UPDATE"), (plan.Moment.UPDATED, "UPDATE")]
@@ -174,7 +166,7 @@ def guards(statement: ast.Insert | ast.Update, table: Table, tables: TableNames,
         row, is_new = ids.of_new_row(table), moment is not plan.Moment.CONFLICTING
         policies, kind = _Policies(table, row, tables, ids), "" if is_new else " (USING expression)"
         checks = policies.required(command, of_new=is_new, kind=kind)
-        checks += policies.required("SELECT", of_new=False, kind=kind) if read else ()
+        checks += policies.required("SELECT", of_new=False, kind=kind) if reads else ()
         if checks:
             found.append(plan.Guard(moment, row, per_row(row, None, (checks, policies.pending), ids)))
     return found

@@ -17,7 +17,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.references import Reference
 from mynode.relation.schema import ReferentialAction
 from mynode.sql.binding.late import partitions
-from mynode.sql.execution.acting import as_owner
+from mynode.sql.execution.acting import as_owner, check_action
 from mynode.sql.execution.changes import RowWriter
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.foreign_keys import Consequences, ForeignKeys, Moves, key_of
@@ -164,6 +164,7 @@ class _Queued(Consequences):
             return
         deletes = action is ReferentialAction.CASCADE and None in moves.values()
         event, children = "DELETE" if deletes else "UPDATE", Backlog(self._context.memory)
+        check_action(reference, self._context, deletes=deletes)
         with as_owner(reference.defined_on, self._context, is_action=True):
             for key, row in self._children(reference, moves):  # The records are from before the first trigger.
                 children.append((transaction.read_again(key), *row, key))

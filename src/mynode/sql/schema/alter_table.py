@@ -399,6 +399,7 @@ class _Alteration:
             columns=table.columns[:dropped] + table.columns[dropped + 1 :],
             primary_key=key and replace(key, columns=tuple(map(moved, key.columns))),
             checks=tuple(kept_checks),
+            grants=tuple(grant for grant in table.grants if grant.column != table.columns[dropped].slot),
             foreign_keys=tuple(
                 replace(key, columns=tuple(map(moved, key.columns)))
                 for key in table.foreign_keys

@@ -15,6 +15,7 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UndefinedObjectError,
 )
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import is_temporary
 from mynode.relation.references import unique_ordinals
 from mynode.relation.roles import REFERENCES
@@ -45,7 +46,9 @@ def parent_of(table: Table, constraint: ast.ForeignKey, tables: TableNames) -> T
     if named == table.key or (is_first_on_path and constraint.table.name == table.name):
         return table
     parent = tables.find(constraint.table)
-    tables.need(REFERENCES, parent)
+    tables.need(REFERENCES, parent, ANY_COLUMN)
+    for ordinal in _referenced(constraint, parent) if tables.counts_columns(parent) else ():
+        tables.need(REFERENCES, parent, parent.columns[ordinal].slot)
     return parent
 
 

@@ -16,7 +16,9 @@ from mynode.base.sql_errors import (
     PrerequisiteStateError,
     SqlSyntaxError,
 )
+from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import qualified
+from mynode.relation.roles import SELECT
 from mynode.relation.schema import Identity, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column
@@ -29,7 +31,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_of
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.stored_selects import binding
-from mynode.sql.planning.targets import Target
+from mynode.sql.planning.targets import Target, width_of
 from mynode.sql.syntax import ast
 from mynode.sql.writable_views.levels import Level, level_of
 from mynode.values.types import BOOLEAN, Value
@@ -65,6 +67,7 @@ class _Through(Target):
         super().__init__(levels[-1].below, named, names[-1])
         self._levels, self._names, self._ids = levels, names, ids
         self._view = levels[0].view
+        self._named = self._view.as_table
         self._qualified = None if named.alias else qualified(self._view.schema, self._view.name)
         self.table_name = levels[-1].named.table
         columns = list(self.table.columns)
@@ -86,10 +89,19 @@ class _Through(Target):
             ordinal = below
         return ordinal
 
-    def need(self, privilege: str) -> None:
+    def need(self, privilege: str, slot: int | None = None) -> None:
+        """A view's slots are its ordinals. Below a computed column, the whole relation counts."""
         for level, names in zip(self._levels, self._names, strict=False):
-            names.need(privilege, level.view)
-        super().need(privilege)
+            names.need(privilege, level.view, slot)
+            if slot is not None and slot != ANY_COLUMN:
+                slot = None if (ordinal := level.ordinals[slot]) is None else level.below.columns[ordinal].slot
+        super().need(privilege, slot)
+
+    def _counts_columns(self) -> bool:
+        return super()._counts_columns() or any(self.tables.counts_columns(level.view) for level in self._levels)
+
+    def read_stored(self, ordinal: int) -> None:
+        self.read(next((at for at in range(len(self._view.columns)) if self._in_table(at) == ordinal), None))
 
     # --- the statement's names ---
 
@@ -119,7 +131,7 @@ class _Through(Target):
             return replace(statement, assignments=self._assigned(statement.assignments))
         given = statement.columns
         if given is None:
-            known = self._view.columns[: _width(statement, queries)]
+            known = self._view.columns[: width_of(statement, queries)]
             given = tuple(ast.Identifier(column.name, statement.position) for column in known)
         columns = tuple(self._name(name, "insert into") for name in given)
         if len(set(columns)) < len(set(given)) and not statement.paths:
@@ -158,7 +170,12 @@ class _Through(Target):
             yield level, condition, pending, binder.take_pending(), row
 
     def _source(self, row: Sequence[PlanColumn]) -> Source:
-        return Source(self.name, tuple(replace(each, source=self.name) for each in row), qualified=self._qualified)
+        return Source(
+            self.name,
+            tuple(replace(each, source=self.name) for each in row),
+            qualified=self._qualified,
+            reads=self._reads(row),
+        )
 
     def source(
         self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
@@ -168,6 +185,9 @@ class _Through(Target):
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         lifted = list(self._lifted(scan.table_columns, scan.key, with_conditions=True))
+        for level, names in zip(self._levels, self._names[1:], strict=True):
+            if level.where is not None:  # The number of changed rows tells something about the columns in it.
+                names.need(SELECT, level.below)
         for level, condition, pending, computed, _ in lifted:
             node = node if condition is None else plan.Filter(with_subqueries(node, pending), condition)
             node = with_subqueries(plan.Barrier(node) if level.view.is_barrier else node, computed)
@@ -185,17 +205,6 @@ class _Through(Target):
                 checks.append(_required(condition, level.view, self.table, row))
         values = per_row(row, None, (checks, parted(pending, columns_of(checks))[0]), self._ids)
         return (plan.Guard(plan.Moment.WRITTEN, row, values),) if checks else ()
-
-
-def _width(statement: ast.Insert, queries: QueryPlanner) -> int:
-    match source := statement.source:
-        case ast.Values():
-            return len(source.rows[0])
-        case ast.ConstantRows():
-            return len(source.columns)
-        case ast.Query():
-            return len(queries.open_query(source).columns)
-    return 0
 
 
 def _as_subquery(item: ast.Expression) -> ast.ScalarSubquery:
