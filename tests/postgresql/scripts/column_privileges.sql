@@ -35,6 +35,11 @@ SELECT column_name, privilege_type FROM information_schema.column_privileges WHE
 --> [id|INSERT]
 --> [id|REFERENCES]
 --> [id|SELECT]
+SELECT table_name, column_name FROM information_schema.columns WHERE table_schema = 'public'
+--> [open|id]
+--> [open|pay]
+--> [staff|called]
+--> [staff|id]
 SELECT has_column_privilege('staff', 'called', 'UPDATE'), has_column_privilege('staff', 'pay', 'SELECT, UPDATE')
 --> [t|f]
 SELECT has_any_column_privilege('staff', 'INSERT'), has_table_privilege('staff', 'INSERT')
@@ -212,7 +217,14 @@ UPDATE blind SET a = a + 1
 --> ERROR 42501
 MERGE INTO blind USING open o ON o.id = 1 WHEN MATCHED THEN UPDATE SET a = 7
 SET ROLE keeper
+GRANT SELECT ON blind TO clerk
+CREATE POLICY adds ON blind FOR INSERT WITH CHECK (true)
+SET ROLE clerk
+MERGE INTO blind USING open o ON o.id = a WHEN NOT MATCHED THEN INSERT VALUES (o.id)
+SET ROLE keeper
 TABLE blind
+--> [1]
+--> [3]
 --> [7]
 --> [7]
 
@@ -333,3 +345,29 @@ BEGIN
 SELECT lowrite(lo_open(8, 131072), 'ab')
 --> [2]
 COMMIT
+
+-- information_schema lists only what the role can use.
+RESET ROLE
+CREATE SCHEMA closed
+CREATE SEQUENCE unseen
+CREATE FUNCTION seen(a int) RETURNS int LANGUAGE sql RETURN 1
+CREATE FUNCTION unseen(b int) RETURNS int LANGUAGE sql RETURN 1
+REVOKE ALL ON FUNCTION unseen FROM PUBLIC
+GRANT UPDATE (id) ON lent TO helper
+SET ROLE helper
+SELECT table_name FROM information_schema.tables WHERE table_schema = 'public'
+--> [lent]
+--> [open]
+--> [staff]
+SELECT table_name FROM information_schema.views WHERE table_schema = 'public'
+--> [lent]
+SELECT schema_name FROM information_schema.schemata WHERE schema_name !~ '^pg_t'
+--> [information_schema]
+--> [pg_catalog]
+--> [public]
+SELECT count(*) FROM information_schema.sequences
+--> [0]
+SELECT routine_name FROM information_schema.routines WHERE routine_schema = 'public'
+--> [seen]
+SELECT parameter_name FROM information_schema.parameters WHERE specific_schema = 'public'
+--> [a]

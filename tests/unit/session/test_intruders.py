@@ -170,3 +170,25 @@ def test_a_state_from_the_client_lifts_no_limit(database: SessionDatabase, user:
 def test_a_start_up_option_lifts_no_limit(eve: LocalSession) -> None:
     request = replace(eve.request("SET temp_file_limit = '-1'"), at_start=True)
     assert [reply.error.sqlstate for reply in eve.replies(eve.session.execute(request))] == ["42501"]
+
+
+def test_errors_quote_only_readable_columns(database: SessionDatabase, eve: LocalSession) -> None:
+    administer(
+        database, "ALTER TABLE t ADD u INT UNIQUE; INSERT INTO t VALUES ('b', 1, 2); GRANT ALL (n, u) ON t TO eve"
+    )
+    assert eve.answer("UPDATE t SET u = 2").error.detail == "Key (u)=(2) already exists."
+    assert eve.answer("UPDATE t SET n = 0").error.detail is None
+    administer(database, "GRANT UPDATE (k) ON t TO eve")
+    assert eve.answer("UPDATE t SET k = 'b'").error.detail is None
+
+
+def test_a_view_of_its_own_tells_nothing_about_other_columns(database: SessionDatabase, eve: LocalSession) -> None:
+    administer(database, "GRANT SELECT (n), UPDATE (n) ON t TO eve")
+    eve.execute("CREATE TEMP VIEW guess AS SELECT n FROM t WHERE k = 'secret'")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("UPDATE guess SET n = 1")
+
+
+@pytest.mark.parametrize("objects", ["pg_shadow", "pg_catalog.pg_proc", "ALL TABLES IN SCHEMA information_schema"])
+def test_a_revoke_on_the_system_does_not_seem_to_work(database: SessionDatabase, objects: str) -> None:
+    assert database.session().answer(f"REVOKE SELECT ON {objects} FROM PUBLIC").error.sqlstate == "0A000"

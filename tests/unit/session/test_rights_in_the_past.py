@@ -84,3 +84,10 @@ def test_a_former_superuser_has_only_its_present_rights(original):
     assert readable(database, queries, then) == queries
     administer(database, "ALTER ROLE eve NOSUPERUSER")
     assert readable(database, queries, then) == []
+
+
+def test_a_privilege_on_one_column_covers_only_that_column(original):
+    database, queries = original.copy(), ["SELECT v FROM s.pay", "SELECT w FROM s.pay"]
+    then = administer(database, "ALTER TABLE s.pay ADD w text DEFAULT 'secret'")
+    administer(database, "REVOKE readers FROM eve; ALTER TABLE s.pay RENAME v TO x; GRANT SELECT (x) ON s.pay TO eve")
+    assert readable(database, queries, then) == queries[:1]

@@ -19,7 +19,7 @@ from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import full_path, schema_of
-from mynode.relation.roles import SELECT, identity
+from mynode.relation.roles import FIRST_IDENTITY, SELECT, identity
 from mynode.sql import plan
 from mynode.sql.binding.late import extensions, partitions, policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
@@ -37,6 +37,7 @@ from mynode.sql.catalog.relation_tables import RELATION_TABLES
 from mynode.sql.catalog.statistics_tables import STATISTICS_TABLES
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.user_types import user_types
+from mynode.sql.catalog.visibility import FILTERED, visible_rows
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.intervals import Interval
@@ -133,8 +134,8 @@ def _settings(name: str, objects: CatalogObjects) -> Hashable:
     """The session's settings, if the table has printed definitions, which depend on them."""
     if name == "pg_catalog.pg_type":
         return session_context() if any(type_.default for _, type_ in user_types(objects.catalog)) else None
-    if name in OF_CURRENT_ROLE:
-        return identity().role
+    if name in OF_CURRENT_ROLE or name in FILTERED:
+        return identity().role, name in _WITH_DEFINITIONS and session_context()
     return session_context() if name in _WITH_DEFINITIONS else None
 
 
@@ -144,6 +145,8 @@ def system_rows(name: str, objects: CatalogObjects, part: CatalogObjects | None 
 
     def listed() -> list[Row]:
         rows = _computed(name, objects, own)
+        if name in FILTERED and identity() is not FIRST_IDENTITY:
+            rows = visible_rows(name, rows, objects.catalog)
         return list(partitions.amended(name, rows, objects) if objects.catalog.has_partitions else rows)
 
     return own.kept(name, listed, _settings(name, objects))

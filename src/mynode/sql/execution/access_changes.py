@@ -23,7 +23,7 @@ from mynode.relation.roles import CREATE, OF_KINDS, OWNERSHIP, SUPERUSER, SUPERU
 from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.late import large_objects, routines
-from mynode.sql.binding.names import TableNames, use_types
+from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, use_types
 from mynode.sql.binding.privileges import (
     OF_TYPES,
     Need,
@@ -40,6 +40,8 @@ from mynode.sql.binding.privileges import (
     rights_among,
     role_named,
 )
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.catalog.tables import system_table
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.execution.grants import Granting
 from mynode.sql.execution.role_changes import change_role
@@ -120,6 +122,7 @@ class _AccessChange:
         if (kind := statement.objects.kind) not in _WITH_PRIVILEGES:
             raise FeatureNotSupportedError(f"privileges on {kind} are not supported", position=statement.position)
         granting = Granting(statement, self._catalog)
+        self._refuse_system_objects(statement.objects)
         objects = list(self._objects(statement.objects, gives=not statement.revokes))
         for name in statement.objects.names or () if kind == "LARGE OBJECT" else ():
             large_objects.change_grants(self._context, name.name, granting)
@@ -132,6 +135,16 @@ class _AccessChange:
             counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
             self._put(replace(on, grants=granting.changed(counted, kind_of(on), on.name, OF_TYPES[type(on)], slots)))
         return tuple(granting.warnings)
+
+    def _refuse_system_objects(self, named: ast.GrantedObjects) -> None:
+        names = named.names or ()
+        schemas = [each.name for each in (names if named.kind == "SCHEMA" else named.schemas)]
+        tables = (system_table(name, TableNames(self._catalog), ColumnIds()) for name in names if named.kind == "TABLE")
+        if any(schema in VIRTUAL_SCHEMAS for schema in schemas) or any(tables):
+            raise FeatureNotSupportedError(
+                "the privileges on system schemas and tables cannot be changed",
+                hint="Every role may read all but the passwords. A view or a SECURITY DEFINER function can lend those.",
+            )
 
     def _set_defaults(self, statement: ast.DefaultPrivileges) -> None:
         grant = statement.grant

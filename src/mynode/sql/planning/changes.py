@@ -129,10 +129,11 @@ class ChangePlanner:
             raise WrongObjectTypeError(f'cannot change materialized view "{table.name}"')
         return Target(table, statement.table, self._tables)
 
-    def _guards(self, statement: ast.Insert | ast.Update, target: Target) -> tuple[plan.Guard, ...]:
+    def _guards(self, statement: ast.Insert | ast.Update, target: Target, *, reads: bool) -> tuple[plan.Guard, ...]:
+        """`reads`: the new rows must also pass the policies for SELECT."""
         if not self._tables.may_have_policies:
             return target.guards()
-        own = policies.guards(statement, target.table, target.tables, self._ids, reads=target.assumes_reads)
+        own = policies.guards(statement, target.table, target.tables, self._ids, reads=reads)
         return *own, *target.guards()
 
     # --- INSERT -------------------------------------------------------------------------------------------------------
@@ -166,7 +167,7 @@ class ChangePlanner:
             on_conflict,
             foreign_keys,
             returning,
-            self._guards(statement, target),
+            self._guards(statement, target, reads=target.assumes_reads),
             xmax,
         )
 
@@ -376,7 +377,7 @@ class ChangePlanner:
             foreign_keys,
             returning,
             ordinals,
-            self._guards(statement, target),
+            self._guards(statement, target, reads=target.assumes_reads),
         )
 
     def _assignments(

@@ -127,7 +127,7 @@ class MergePlanner(ChangePlanner):
             changes.append(self._update_of(update, target, old, tuple(sorted(assigned)), None, repeats=False))
         if isinstance(insert := actions.get(ast.Insert), ast.Insert):
             new, keys = plan.ValueRows((), scan.table_columns), references.of_insert(table, tables, ids)
-            guards = self._guards(insert, target)
+            guards = self._guards(insert, target, reads=False)
             changes.append(plan.Insert(table, new, row_rules(table, ids), None, keys, None, guards))
         return tuple(changes)
 

@@ -84,8 +84,9 @@ def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.Alter
         return parse_defaults(cursor, "ROLE", name, database, position)
     if cursor.accept_words("RENAME", "TO"):
         return ast.AlterRole(name, (), parse_role(cursor), position)
+    first = cursor.token
     options = _parse_options(cursor, None)
-    if not options:
+    if cursor.token is first:
         raise cursor.error("RENAME", "PASSWORD")
     return ast.AlterRole(name, tuple(options.items()), None, position)
 
