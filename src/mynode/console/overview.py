@@ -14,7 +14,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client
 from mynode.session.api import Row
-from mynode.session.settings import DATABASE, Settings
+from mynode.session.settings import DATABASE, SEARCH_PATH, Settings
 from mynode.session.state import SessionState
 from mynode.trio import connect
 
@@ -99,5 +99,6 @@ async def _databases(client: Client, first: str) -> dict[str, list[Row]]:
 
 async def _rows(client: Client, database: str, query: str) -> list[Row]:
     async with client.session(node=0) as session:
-        session.state = SessionState(Settings({DATABASE: database})).encoded()
+        # The owner of the database could put its own functions on the path, and they would run as the console's user.
+        session.state = SessionState(Settings({DATABASE: database, SEARCH_PATH: "pg_catalog"})).encoded()
         return (await session.execute(query)).rows

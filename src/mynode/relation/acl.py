@@ -11,7 +11,7 @@ So a new object needs no entry, and neither did the records of releases in which
 Entries with a `column` add privileges on that column.
 
 Invariants:
-- The owner has every grant option, whatever the list says.
+- The owner has every grant option and PUBLIC has none, whatever the list says.
 - Every other grantor has the grant option for what it has granted, on the column or on the whole object.
 """
 
@@ -54,7 +54,7 @@ def allows(on: Owned, roles: Container[int], privilege: str, *, may_pass_on: boo
         return True
     return any(
         wanted in grant.privileges
-        and (grant.role in roles or grant.role == EVERYBODY or (is_owner and grant.role == OWNER))
+        and (grant.role in roles or (grant.role == EVERYBODY and not may_pass_on) or (is_owner and grant.role == OWNER))
         and (grant.column in (None, column) or column == ANY_COLUMN)
         for grant in on.grants
     )
@@ -116,7 +116,7 @@ class Acl:
             for letter, may_pass_on in letters(grant.privileges):
                 if letter in self._own:
                     had = self._entries.setdefault((role, grantor, grant.column), {})
-                    had[letter] = had.get(letter, False) or may_pass_on
+                    had[letter] = had.get(letter, False) or (may_pass_on and role != EVERYBODY)
 
     def entries(self) -> Iterator[Grant]:
         """The entries in the order in which they were first granted."""

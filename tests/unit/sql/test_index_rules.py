@@ -215,6 +215,13 @@ def test_rows_are_found_before_and_after_they_move_to_their_partitions():
     assert database.rows("SELECT n FROM first") == [(2,)]
 
 
+def test_rows_that_move_are_checked_as_the_owner_of_their_table():
+    database = built_by_other_rules(*DAYS, "CREATE ROLE ann", "ALTER TABLE t OWNER TO ann")
+    database.execute("CREATE TABLE rest PARTITION OF t (CHECK (current_user = 'ann')) DEFAULT")
+    migrate(database)
+    assert database.rows("SELECT n FROM rest") == [(1,)]
+
+
 def test_a_table_keeps_the_hashes_of_an_older_release_until_its_rows_move():
     database = SqlDatabase.after(["CREATE TABLE t (host inet PRIMARY KEY) PARTITION BY HASH (host)"])
     for number in range(3):

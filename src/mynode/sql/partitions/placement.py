@@ -16,6 +16,7 @@ from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import row_rules
+from mynode.sql.execution.acting import as_owner
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.row_checks import row_check
@@ -47,7 +48,8 @@ def place_rows(table: Table, context: ExecutionContext) -> None:
                         source.remove(transaction, key)
                 for target, rows in leaving.items():
                     _check_move(root, leaf, target)
-                    _insert(rows_in(catalog, target.table), rows, context)
+                    with as_owner(list(root.ancestors())[-1].table, context):  # Its checks can call functions.
+                        _insert(rows_in(catalog, target.table), rows, context)
 
 
 def _check_move(root: Node, source: Node, target: Node) -> None:
