@@ -104,7 +104,7 @@ class Planned(Frozen):
         as_values, copies_at_end, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
-        column_types: the types of `columns`, as a routine sees them: with domains.
+        column_types: the types of `columns`, as a routine sees them: with domains and modifiers.
         needs_types: whether a run must call `use_types`. Partition keys and the expressions of indexes are bound when
             they are first needed, and that can be in another task than the one that has made the plan.
     """
@@ -272,7 +272,7 @@ def plan_statement(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         uses=_uses(tables, may_insert=not only_explains and not isinstance(node, plan.SchemaPlan)),
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
-        column_types=tuple(each if each.domain and not each.collation else uncollated(each.base) for each in wholes),
+        column_types=tuple(_in_routines(each) for each in wholes),
         as_values=_for_columns(wholes, lambda whole: for_parts(whole, reader)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
@@ -392,6 +392,10 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
         return replace(completion, notices=notices + completion.notices)
 
     return run
+
+
+def _in_routines(whole: SqlType) -> SqlType:
+    return whole if (whole.domain or whole.modifier != -1) and not whole.collation else uncollated(whole.base)
 
 
 def _for_clients(column: PlanColumn) -> SqlType:

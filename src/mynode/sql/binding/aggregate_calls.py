@@ -19,7 +19,7 @@ from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.whole_types import deep, whole_type
+from mynode.sql.binding.whole_types import deep, returning, whole_type
 from mynode.sql.functions import shown
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.records import row_function
@@ -48,7 +48,9 @@ def _may_be_own(node: ast.FunctionCall) -> bool:
 
 def finished(aggregate: Aggregate, result: Expression) -> Expression:
     """The value of an aggregate, after its final function if it is user-defined."""
-    return result if aggregate.then is None else Call(aggregate.then, (result,))
+    if aggregate.then is None:
+        return result
+    return returning(Call(aggregate.then, (result,)), aggregate.whole or aggregate.then.result)
 
 
 def sort_keys(node: ast.FunctionCall, values: Sequence[Expression]) -> tuple[SortKey, ...]:

@@ -46,6 +46,7 @@ from mynode.values.types import (
     BPCHAR,
     CITEXT,
     HSTORE,
+    INET,
     INTEGER,
     JSON,
     JSONB,
@@ -211,8 +212,9 @@ class TypedCalls:
         if name in ("octet_length", "similar to") and arguments:
             arguments = spelled_out(arguments[0]), *arguments[1:]
         elif name in ("quote_literal", "quote_nullable"):
+            cast = (BPCHAR,) if by_older_rules() else (BPCHAR, BOOLEAN, INET)  # `format` would show them otherwise.
             arguments = [
-                self.coerced(each, TEXT, CastLevel.IMPLICIT, 0) if each.type is BPCHAR else each for each in arguments
+                self.coerced(each, TEXT, CastLevel.EXPLICIT, 0) if each.type in cast else each for each in arguments
             ]
         resolve = partial(resolve_function, name, position=position, search=self.search(arguments))
         function, arguments = self._resolved(resolve, arguments)

@@ -85,6 +85,9 @@ def whole_type(value: Expression) -> SqlType:
 
 def _of_aggregate(aggregate: Aggregate, argument: Expression) -> SqlType:
     """Unlike in PostgreSQL, a CHAR(n) keeps its length. So its values need not carry their padding."""
+    whole = whole_type(argument).identity if aggregate.name in ("mode", "percentile_disc") else aggregate.whole
+    if whole is not None and whole.base is aggregate.result and aggregate.then is None:
+        return whole
     if aggregate.name in ("min", "max"):
         plain = whole_type(argument).plain
         return plain if aggregate.result is BPCHAR is plain.base else aggregate.result

@@ -88,6 +88,7 @@ class Aggregate:
         picks: the state is a list of the values, and `finish` reads only a few. So a spool can take its place.
         takes_context: `step` needs the execution context. The executor calls `bound_to` first.
         then: a function that the binder calls on the result: the final function of a user-defined aggregate.
+        whole: the whole type of a user-defined aggregate's value, after `then`.
     """
 
     name: str
@@ -106,6 +107,7 @@ class Aggregate:
     picks: bool = False
     takes_context: bool = False
     then: Function | None = None
+    whole: SqlType | None = None
 
     def bound_to(self, context: object) -> Aggregate:
         """The aggregate for one execution."""

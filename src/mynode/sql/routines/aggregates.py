@@ -68,7 +68,7 @@ def bind_aggregate(
     CALLED.get([]).append((choice.routine, node))
     if (notes := current_notes()) is not None:
         notes.add_routine(node, choice.routine)
-    key = (Aggregate, choice.routine.id, session_context(), *[each.type for each in choice.types])
+    key = (Aggregate, choice.routine.id, session_context(), *[each.whole for each in choice.types])
     with taking_notes() if notes else nullcontext():  # Its functions are not those of a definition that calls it.
         return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal.
 
@@ -117,6 +117,7 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
         keeps_values=True,
         takes_context=True,
         then=then,
+        whole=choice.result and choice.result.whole,
     )
 
 

@@ -22,6 +22,7 @@ from mynode.sql.binding.padding import padded
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.engine import PreparedStatement
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
@@ -57,6 +58,7 @@ class Simple(Frozen):
 
     compute: Callable[[ExecutionContext], Row]
     type: SqlType
+    whole: SqlType
     needs: Needs
 
 
@@ -76,7 +78,7 @@ def compile_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> 
     finally:
         SEARCHED.reset(token)
     needs = Needs(tuple(tables.needs.values()))
-    simple = None if value is None else Simple(Compiler().values((value,)), value.type, needs)
+    simple = None if value is None else Simple(Compiler().values((value,)), value.type, whole_type(value), needs)
     return Compiled(simple, reliance_of(sql.text, sql.parsed.ast, tables, searched, uses_routines=True))
 
 

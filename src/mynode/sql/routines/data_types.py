@@ -32,6 +32,7 @@ from mynode.sql.binding.names import (
     attributes_of,
     built_in_prefix,
     domain_named,
+    domain_of,
     note_searched,
     relation_of_type,
     resolve_type,
@@ -43,7 +44,7 @@ from mynode.sql.binding.names import (
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.binding.whole_types import whole_of
+from mynode.sql.binding.whole_types import entry_types, whole_of
 from mynode.sql.catalog.types import format_type
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
@@ -191,13 +192,19 @@ def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
     return plans
 
 
-def kept_type(declared: SqlType, context: ExecutionContext) -> DataType:
-    """`DataType(declared)`, with the conversions that it has already compiled."""
-    plans, key = plans_of(context.unrecorded_catalog()), (DataType, id(declared))  # Equal types can differ in names.
-    found: DataType | None = plans.get(key)
+def kept_type(whole: SqlType, context: ExecutionContext) -> DataType:
+    """The `DataType` of a whole type, with the conversions that it has already compiled."""
+    catalog, key = context.unrecorded_catalog(), (DataType, whole, id(whole))  # Equal types can differ in names.
+    found: DataType | None = plans_of(catalog).get(key)
     if found is None:
-        plans.put(key, 0, found := DataType(declared))
+        use_types(catalog)
+        plans_of(catalog).put(key, 0, found := _of_whole(whole))
     return found
+
+
+def _of_whole(whole: SqlType) -> DataType:
+    fields = [_of_whole(each) for each in entry_types(whole)] if whole.fields else ()
+    return DataType(whole.base if fields else whole.plain, domain_of(whole), fields)
 
 
 def restricting(type_: SqlType, catalog: Catalog) -> Function | None:

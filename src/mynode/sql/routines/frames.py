@@ -189,17 +189,18 @@ class Frame:
 
     # --- expressions --------------------------------------------------------------------------------------------------
 
-    def evaluate(self, sql: Sql) -> tuple[Value, SqlType]:
+    def evaluate(self, sql: Sql, *, with_domain: bool = False) -> tuple[Value, SqlType]:
         """The value of an expression, and its type."""
         known = self._known if self._effects == self.activation.effects else self._shared()
         found = known.expressions.get(sql)
         if found is None or found.pick(self.types) != found.types:
             found = self._expression(sql)
         if (simple := found.made) is None:
-            return self._queried(sql)
+            value, whole = self._queried(sql)
+            return value, whole.identity if with_domain else whole.base
         context = self.context
         context.parameters, context.kept = tuple(self.values), {}
-        return simple.compute(context)[0], simple.type
+        return simple.compute(context)[0], simple.whole.identity if with_domain else simple.type
 
     def is_simple(self, sql: Sql) -> bool:
         """Whether `evaluate` needs no query. The types of the variables must never change."""
@@ -215,7 +216,7 @@ class Frame:
             raise SqlSyntaxError(f"query returned {len(result.types)} columns")
         if len(result.rows) > 1:
             raise CardinalityError("query returned more than one row")
-        return result.rows[0][0] if result.rows else None, result.types[0].base
+        return result.rows[0][0] if result.rows else None, result.types[0]
 
     def _compiled(self, sql: Sql) -> Simple | None:
         if sql.expression is None:

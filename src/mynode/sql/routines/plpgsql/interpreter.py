@@ -47,10 +47,12 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
 from mynode.values.arrays import dimensions
 from mynode.values.casts import CastLevel, find_cast
+from mynode.values.padding import spelled
 from mynode.values.portions import joined
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
-from mynode.values.types import BIGINT, BOOLEAN, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
+from mynode.values.text import format_text
+from mynode.values.types import BIGINT, BOOLEAN, BPCHAR, INET, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
 _SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
@@ -149,6 +151,8 @@ class Interpreter:
         value, type_ = self._frame.evaluate(expression)
         if isinstance(value, bool):
             return "t" if value else "f"
+        if value is not None and type_ in (BPCHAR, INET):  # Their casts to TEXT give other texts.
+            return spelled(value) if isinstance(value, str) else format_text(value)
         return None if value is None else str(AS_TEXT.convert(value, type_, self._frame.context))
 
     def _set_found(self, found: bool) -> None:
@@ -464,7 +468,7 @@ class Interpreter:
         text = self._text(query.text)
         if text is None:
             raise NullValueNotAllowedError("query string argument of EXECUTE is null")
-        arguments = [frame.evaluate(argument) for argument in query.arguments]
+        arguments = [frame.evaluate(argument, with_domain=True) for argument in query.arguments]
         result = Result((), (), [], Completion("", 0))
         statements = split_statements(text)
         for number, statement in enumerate(statements, 1):

@@ -109,7 +109,7 @@ class Variables:
             frame.values[slot] = value
             return
         if target.steps:
-            whole = kept_type(frame.types[slot].base, frame.context) if declared.type is RECORD else declared
+            whole = kept_type(frame.types[slot], frame.context) if declared.type is RECORD else declared
             name = self._variables[slot].name
             frame.values[slot] = self._with_part(frame.values[slot], whole, name, target.steps, value, type_)
             return
