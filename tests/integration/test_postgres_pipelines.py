@@ -382,7 +382,9 @@ async def test_a_copy_can_have_a_condition(client: Client) -> None:
 
 
 async def test_the_condition_of_a_copy_sees_the_types_of_the_columns(client: Client) -> None:
-    await client.ask(run("CREATE TYPE cidr AS ENUM ('z', 'a')", "CREATE TABLE u (a cidr, b pg_catalog.cidr, c cidr[])"))
+    await client.ask(
+        run("CREATE TYPE cidr AS ENUM ('z', 'a')", "CREATE TABLE u (a public.cidr, b cidr, c public.cidr[])")
+    )
     copy = query("COPY u FROM stdin WHERE a > 'z' AND masklen(b) = 8")
     await client.send(copy + message(b"d", b"z\t1/8\t{}\na\t1/8\t{z}\na\t1.1/16\t{}\n") + COPY_DONE)
     assert await client.replies() == ["G", "COPY 1", "ZI"]

@@ -117,7 +117,7 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
         keeps_values=True,
         takes_context=True,
         then=then,
-        whole=choice.result and choice.result.whole,
+        whole=None if choice.result is None else choice.result.whole,
     )
 
 
