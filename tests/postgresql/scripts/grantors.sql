@@ -242,3 +242,23 @@ SELECT passwd FROM pg_user WHERE usename = session_user
 SELECT has_table_privilege('pg_authid', 'SELECT'), has_table_privilege('pg_roles', 'SELECT')
 --> [f|t]
 TABLE public.logins
+-- An aggregate needs EXECUTE, although its functions are public.
+RESET ROLE
+CREATE AGGREGATE public.total(int) (SFUNC = int4pl, STYPE = int)
+REVOKE ALL ON FUNCTION public.total(int) FROM PUBLIC
+CREATE VIEW public.totals AS SELECT public.total(n) FROM generate_series(1, 3) n
+GRANT SELECT ON public.totals TO ann
+SET ROLE ann
+SELECT public.total(n) FROM generate_series(1, 3) n
+--> ERROR 42501
+SELECT public.total(n) FROM generate_series(1, 3) n GROUP BY n % 2
+--> ERROR 42501
+SELECT public.total(n) OVER (ORDER BY n) FROM generate_series(1, 3) n
+--> ERROR 42501
+TABLE public.totals
+--> ERROR 42501
+RESET ROLE
+GRANT EXECUTE ON FUNCTION public.total(int) TO team
+SET ROLE ann
+TABLE public.totals
+--> [6]

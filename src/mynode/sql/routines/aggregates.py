@@ -17,6 +17,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DatatypeMismatchError, InvalidFunctionDefinitionError
 from mynode.relation.catalog import Catalog
+from mynode.relation.roles import identity
 from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.late import CALLED
@@ -31,6 +32,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression
 from mynode.sql.routines import syntax
+from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_ELEMENT,
@@ -39,6 +41,7 @@ from mynode.sql.routines.data_types import (
     referenced_type,
     type_text,
 )
+from mynode.sql.routines.invocation import check_allowed
 from mynode.sql.routines.resolution import Choice, argument_types, arguments_of, candidates_for, chosen
 from mynode.sql.syntax import ast
 from mynode.values.records import Record
@@ -82,6 +85,8 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
     is_strict, advance = transition.function.strict, transition.compiled()
 
     def step(context: ExecutionContext, held: tuple[Value, ...], rows: Sequence[Record]) -> tuple[Value, ...]:
+        if (routine.id, identity().role) not in (activation := running_in(context).activation).allowed:
+            check_allowed(routine, context, activation)
         for row in rows:
             pause_if_due()
             if is_strict and None in row.values:

@@ -95,7 +95,7 @@ class Instance:
         routine, running = self.routine, running_in(context)
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
-            self._check_allowed(context, activation)
+            check_allowed(routine, context, activation)
         frame = Frame(context, running, self, is_volatile=routine.volatility == "v")
         depth, effects = len(activation.frames), activation.effects
         if depth >= MAX_CALL_DEPTH:
@@ -129,16 +129,6 @@ class Instance:
             activation.frames.pop()
             if activation.effects != effects:
                 context.drop_recalled()
-
-    def _check_allowed(self, context: ExecutionContext, activation: Activation) -> None:
-        """Check EXECUTE, which a trigger needed when it was created. A concurrent change of the routine conflicts."""
-        routine = self.routine
-        context.transaction.get(routine_record_key(routine.id, context.transaction.database))
-        if identity() is not FIRST_IDENTITY and routine.result != TRIGGER:
-            catalog = context.unrecorded_catalog()
-            if not has_privilege(catalog, current_role(catalog), routine, EXECUTE):
-                raise denied(routine, EXECUTE)
-        activation.allowed.add((routine.id, identity().role))
 
     def title(self, context: ExecutionContext) -> str:
         """Its name in the context of an error."""
@@ -283,6 +273,16 @@ def body_of(routine: Routine) -> Program | Sequence[Sql]:
         sql.casts = routine.casts
         sql.check_syntax()
     return body
+
+
+def check_allowed(routine: Routine, context: ExecutionContext, activation: Activation) -> None:
+    """Check EXECUTE, which a trigger needed when it was created. A concurrent change of the routine conflicts."""
+    context.transaction.get(routine_record_key(routine.id, context.transaction.database))
+    if identity() is not FIRST_IDENTITY and routine.result != TRIGGER:
+        catalog = context.unrecorded_catalog()
+        if not has_privilege(catalog, current_role(catalog), routine, EXECUTE):
+            raise denied(routine, EXECUTE)
+    activation.allowed.add((routine.id, identity().role))
 
 
 def _owner_of(routine: Routine, context: ExecutionContext) -> str:
