@@ -66,6 +66,12 @@ def rewrite(request: pytest.FixtureRequest) -> bool:
     return bool(request.config.getoption("--rewrite"))
 
 
+@pytest.fixture
+def unseen_sessions(monkeypatch: pytest.MonkeyPatch) -> None:
+    """DROP DATABASE overlooks the sessions in its database, as if they had just arrived or their node were silent."""
+    monkeypatch.setattr("mynode.session.databases._wait_until_unused", lambda *_: None)
+
+
 @pytest.fixture(autouse=True)
 def _own_logging() -> Iterator[None]:
     """No test inherits the log level that another one has chosen."""

@@ -15,7 +15,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.exception_groups import without_group
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 lazy from mynode.client.grpc_transport import open_transports, transport_to
 lazy from mynode.embedded import open_embedded
 

@@ -212,6 +212,7 @@ async def test_a_lock_whose_reply_was_missed_is_released_silently(autojump_clock
 
 @pytest.mark.parametrize("name", ["old", "other"])
 @pytest.mark.parametrize("lock", [("SELECT pg_advisory_lock(1)",), ("BEGIN", "SELECT pg_advisory_xact_lock(1)")])
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_locks_end_with_their_database(nursery, autojump_clock, name, lock):
     async with users(nursery, "CREATE DATABASE old", "CREATE DATABASE kept") as (_, (admin, holder, bystander)):
         assert await holder("SET database = old", *lock) == [""]
@@ -225,6 +226,7 @@ async def test_locks_end_with_their_database(nursery, autojump_clock, name, lock
         assert await bystander("SELECT pg_advisory_unlock(1)") == [True]
 
 
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_holder_is_told_at_once_that_its_database_is_a_new_one(nursery, autojump_clock):
     async with users(nursery, "CREATE DATABASE d") as (_, (admin, holder, _)):
         assert await holder("SET database = d", "SELECT pg_advisory_lock(1)") == [""]

@@ -28,6 +28,7 @@ async def test_a_later_one_joins_and_the_wait_ends(turns, autojump_clock):
     async with crowd_on(3) as crowd:
         await crowd.both("BEGIN")
         await crowd.other.execute(INSERT, 1)
+        turns.clear()  # Each session has asked for a view to enter its database.
         crowd.connection.submit([crowd.request(0, COUNT)])
         for _ in range(10):
             await trio.lowlevel.checkpoint()
@@ -38,6 +39,8 @@ async def test_a_later_one_joins_and_the_wait_ends(turns, autojump_clock):
 
 async def test_a_query_outside_a_transaction_does_not_wait(turns, autojump_clock):
     async with crowd_on(3) as crowd:
+        await crowd.both(COUNT)
+        turns.clear()
         assert await crowd.both(COUNT) == [[(0,)]] * 2
         assert turns == []
 
@@ -46,5 +49,6 @@ async def test_a_majority_does_not_wait(turns, autojump_clock):
     async with crowd_on(3) as crowd:
         sessions = range(BUSY_CLIENTS + 1)
         await crowd.run([crowd.request(session, "BEGIN") for session in sessions])
+        turns.clear()
         assert await crowd.run([crowd.request(session, COUNT) for session in sessions]) == [[(0,)]] * len(sessions)
         assert turns == []

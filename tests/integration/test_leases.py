@@ -35,6 +35,7 @@ async def cluster_with(*, lease_reads: bool, size: int = 3) -> AsyncIterator[InP
 async def time_of_read(cluster: InProcessCluster, node_id: int) -> float:
     """Virtual seconds, of which the network alone takes any."""
     client = SqlClient(cluster.nodes[node_id])
+    await client.execute("SHOW database")  # A session enters its database with a read of its own.
     before = trio.current_time()
     assert await client.execute("SELECT value FROM t WHERE id = 1") == [(0,)]
     return trio.current_time() - before

@@ -185,6 +185,7 @@ async def test_no_savepoint_restores_the_channels_of_a_listener_that_has_ended(n
         assert await run(listener, "SELECT 1", "ROLLBACK TO s", "COMMIT", "SELECT pg_listening_channels()") == []
 
 
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_a_listener_ends_with_its_database(nursery, autojump_clock):
     async with sessions(nursery) as (_, (sender, listener, bystander)):
         await run(sender, "CREATE DATABASE old", "CREATE DATABASE kept")

@@ -49,6 +49,7 @@ async def test_new_check_of_a_domain_beside_a_write_to_a_temporary_table(nursery
 
 
 @pytest.mark.parametrize("begin", ["BEGIN", "BEGIN READ ONLY"])
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_transaction_in_a_dropped_database_does_not_read_the_next(nursery, autojump_clock, begin):
     async with users(nursery, "CREATE DATABASE old") as (_, (admin, reader, _)):
         assert await reader("SET database = old", begin, "SELECT 1") == [1]
@@ -58,6 +59,7 @@ async def test_transaction_in_a_dropped_database_does_not_read_the_next(nursery,
 
 @pytest.mark.parametrize("begin", [(), ("BEGIN",)], ids=["alone", "in_block"])
 @pytest.mark.parametrize("lock", ["LOCK TABLE t", "UPDATE t SET a = 0"])
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_waiter_in_a_dropped_database_does_not_read_the_next(nursery, autojump_clock, begin, lock):
     async with users(nursery, "CREATE DATABASE old") as (_, (admin, reader, holder)):
         assert await holder("SET database = old", *TABLE, "BEGIN", lock) == []

@@ -7,7 +7,8 @@ import pytest
 import trio
 
 from mynode.base.sql_errors import SerializationFailureError
-from mynode.relation.catalog import Catalog, databases
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import databases
 from mynode.transactions.held_locks import HeldLocks
 from tests.support.waiting import users
 
@@ -109,6 +110,7 @@ async def test_only_one_of_two_interfering_changes_commits_without_locks(nursery
             assert (first, second, await a("COMMIT"), await b("COMMIT")) == (first, second, [], "40001")
 
 
+@pytest.mark.usefixtures("unseen_sessions")
 async def test_a_database_is_dropped_with_what_was_created_meanwhile(nursery, autojump_clock):
     async with users(nursery, "CREATE DATABASE other") as (_, (a, b, _)):
         await a("SET database = other", "BEGIN", "CREATE TABLE t (a INTEGER)", "CREATE " + FUNCTION.format("f"))

@@ -8,10 +8,6 @@ from tests.support.waiting import users
 @pytest.mark.parametrize(
     ("sql", "warned"),
     [
-        ("CREATE DATABASE d CONNECTION LIMIT 5", ["CONNECTION LIMIT has no effect"]),
-        ("CREATE DATABASE d ALLOW_CONNECTIONS false IS_TEMPLATE true", ["ALLOW_CONNECTIONS", "IS_TEMPLATE"]),
-        ("CREATE DATABASE d TABLESPACE fast", ["TABLESPACE has no effect"]),
-        ("CREATE DATABASE d CONNECTION LIMIT -1 ALLOW_CONNECTIONS on IS_TEMPLATE off TABLESPACE pg_default", []),
         ("CREATE INDEX ON t USING gin (title)", ["a GIN index finds only equal values"]),
         ("CREATE INDEX ON t USING gin (owner, tags)", ["a GIN index finds only equal values"]),
         ("CREATE INDEX ON t USING gin (tags)", []),

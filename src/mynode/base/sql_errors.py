@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.base.errors import MyNodeError, OperationRefusedError
+from mynode.base.errors import MyNodeError, NodeBusyError, OperationRefusedError
 
 
 class SqlError(MyNodeError):
@@ -94,8 +94,14 @@ class PrerequisiteStateError(SqlError, OperationRefusedError):
     deterministic = True
 
 
+class TooManyConnectionsError(NodeBusyError):
+    """The limit of a role or a database is reached. Other nodes would say the same. Clients get the base class."""
+
+    retryable = False
+
+
 class ObjectInUseError(SqlError):
-    """The object cannot be changed now, because the same transaction is still using it."""
+    """The object cannot be changed now, because a transaction or a session is still using it."""
 
     sqlstate = "55006"
 

@@ -7,7 +7,7 @@ from typing import Final, Literal, TypeAlias
 
 from mynode.base.errors import ConfigError
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 from mynode.session.settings import DATABASE, Settings
 from mynode.session.state import SessionState
 

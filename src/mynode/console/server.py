@@ -53,7 +53,7 @@ from mynode.console.guard import SameSiteOnly, key_cookie
 from mynode.console.lessons import LESSONS
 from mynode.console.overview import overview
 from mynode.console.statements import SqlBox
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_transfer
 from mynode.shell.contact import answering_nodes

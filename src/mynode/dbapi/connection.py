@@ -14,7 +14,7 @@ from mynode.client.client import Client
 from mynode.client.result import Result
 from mynode.dbapi import errors
 from mynode.dbapi.cursor import Cursor
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
 lazy from mynode import trio as mynode_trio

@@ -28,7 +28,8 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
-from mynode.relation.catalog import Catalog, databases
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import databases
 from mynode.relation.names import PUBLIC
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table

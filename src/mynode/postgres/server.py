@@ -39,8 +39,7 @@ from mynode.postgres.requests import CancelKey, EncryptionRequest, RequestReader
 from mynode.postgres.series import Scripts
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.postgres.switchboard import Switchboard
-from mynode.relation.catalog import FIRST_NAME
-from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.database_names import FIRST_NAME
 from mynode.session.api import ErrorInfo
 from mynode.session.settings import IN_HOT_STANDBY
 from mynode.sql.syntax.keywords import string_literal
@@ -245,7 +244,7 @@ class PostgresServer:
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:
-    if database in (FIRST_NAME, *ALSO_FIRST):
+    if database == FIRST_NAME:
         return
     try:
         await session.run(f"SET database TO {string_literal(database)}")

@@ -34,6 +34,7 @@ from mynode.relation.catalog_codec import (
 )
 from mynode.relation.catalog_memory import CatalogMemory, unlike
 from mynode.relation.counter_records import count_record, counter_key
+from mynode.relation.database_names import BUILT_IN, FIRST_NAME, database_ids, is_alias
 from mynode.relation.defaults import Defaults, decode_defaults
 from mynode.relation.definitions import Record, is_older
 from mynode.relation.extensions import NO_ADDITIONS, Additions, decode_additions, encode_additions
@@ -94,8 +95,6 @@ CatalogVersion: TypeAlias = int
 Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "policies", "row security", "routines in indexes"]
 """What only some tables have. `relatives` are a parent or partitions."""
 
-FIRST_NAME: Final = "mynode"
-"""The name of the first database."""
 _FIRST_ROLE_ID: Final = 16_384
 """Lower ids belong to roles that always exist."""
 _uncommitted_versions = count(-1, -1)
@@ -144,6 +143,7 @@ class Catalog:
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
     is_sandbox: bool = False
+    database_aliases: frozenset[str] = frozenset()
     generation: CatalogVersion = 0
     basis: int = field(default=0, compare=False)
     beside_relations: object = field(default=None, compare=False, repr=False)
@@ -219,10 +219,11 @@ class Catalog:
 
         relations = memory.decoded(records(*tables_range(database)), _decode_relation)
         tables, views = relations.get(Table, _NONE), relations.get(View, _NONE)
-        known = {name: _database(source, number, name) for name, number in databases(source).items()}
+        ids = database_ids(source)
+        known = {name: _database(source, number, name) for name, number in ids.items() if not is_alias(name, number)}
         schemas, routines = records(*schemas_range(database)), records(*routines_range(database))
         stored_roles, additions = records(ROLES, ROLES_END), _record(source, additions_key(database))
-        beside = known, schemas, routines, stored_roles, additions
+        beside = ids, known, schemas, routines, stored_roles, additions
         is_same = like is not None and (generation == like.generation or beside == like.beside_relations)
         return cls(
             version,
@@ -238,11 +239,16 @@ class Catalog:
             additions=decode_additions(additions),
             has_row_security="row security" in memory.by_term(tables, _features),
             internal_tables=relations.get(INTERNAL, _NONE),
+            database_aliases=frozenset(ids.keys() - known.keys()),
             generation=generation,
             basis=like.basis if like is not None and is_same else next(_bases),
             beside_relations=beside,
             memory=memory,
         )
+
+    def database_named(self, name: str) -> Database | None:
+        """The database with this name or alias."""
+        return self.databases.get(FIRST_NAME if name in self.database_aliases else name)
 
     def relation(self, key: RelationKey) -> Table | View | Sequence | None:
         """The table, view or sequence with this key."""
@@ -412,14 +418,6 @@ def _sequences(
     return {**old, **own} if old else own
 
 
-def databases(source: ReadView | Transaction) -> dict[str, DatabaseId]:
-    """All databases by name. What a transaction reads here enters its read set."""
-    others = {
-        key[len(DATABASES) :].decode(): msgpack.unpackb(record) for key, record in source.scan(DATABASES, DATABASES_END)
-    }
-    return {FIRST_NAME: FIRST_DATABASE, **others}
-
-
 def roles(source: ReadView | Transaction) -> dict[str, Role]:
     """All roles by name. This read enters no read set."""
     view = source if isinstance(source, ReadView) else source.view
@@ -458,7 +456,7 @@ def _record(source: ReadView | Transaction, key: bytes) -> bytes | None:
 
 def _database(source: ReadView | Transaction, number: DatabaseId, name: str) -> Database:
     record = _record(source, schema_record_key("", number))
-    return Database(number, name) if record is None else decode_database(record, number, name)
+    return BUILT_IN.get(name, Database(number, name)) if record is None else decode_database(record, number, name)
 
 
 def changes_catalog(transaction: Transaction) -> bool:
@@ -788,7 +786,7 @@ def drop_role(transaction: Transaction, name: str) -> None:
 
 
 def put_database(transaction: Transaction, database: Database) -> None:
-    """Write the owner of a database, and the privileges on it."""
+    """Write the owner and the options of a database, and the privileges on it."""
     transaction.put(schema_record_key("", database.id), encode_database(database))
     mark_access_changed(transaction)
 

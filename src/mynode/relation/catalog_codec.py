@@ -10,7 +10,7 @@
 |             | a composite type is a map with its name, oids and entries                                            |
 | schema      | format (3), id, name; types: name, type; not_null, default, checks (names and conditions);           |
 |             | id, base. A column can have such a domain. A record of `public` without a name means it was dropped |
-| database    | format (3); its owner and privileges                                                                 |
+| database    | format (3); its owner and privileges; connection_limit, allows_connections, is_template              |
 | sequence    | format (3), sequence: id, counter, name, type, first, start, minimum, maximum; increment, cache      |
 |             | (default: 1), cycles (default: false), belongs_to (key, slot), schema (default: public)              |
 | column      | name, type (as below), slot; not_null (default: false), default, identity, missing (a record of one  |
@@ -337,15 +337,21 @@ def _decode_user_type(fields: _Fields) -> UserType:
     return found
 
 
+_DATABASE_OPTIONS: Final = ("connection_limit", "allows_connections", "is_template")
+
+
 def encode_database(database: Database) -> bytes:
-    """The record of a database, which contains only its owner and privileges."""
-    encoded: bytes = msgpack.packb({"format": _FORMAT, **_access(database, Database().grants)})
+    """The record of a database, which contains its owner, privileges and options."""
+    options = {name: getattr(database, name) for name in _DATABASE_OPTIONS}
+    encoded: bytes = msgpack.packb({"format": _FORMAT, **_access(database, Database().grants), **options})
     return encoded
 
 
 def decode_database(record: bytes, number: DatabaseId, name: str) -> Database:
-    """The database with this id and name, and the owner and privileges of a record."""
-    return Database(number, name, **_decode_access(msgpack.unpackb(record), Database().grants))
+    """The database with this id and name, and the owner, privileges and options of a record."""
+    fields = msgpack.unpackb(record)
+    options = {name: fields[name] for name in _DATABASE_OPTIONS if name in fields}
+    return Database(number, name, **_decode_access(fields, Database().grants), **options)
 
 
 def _usual_grants(schema: str) -> tuple[Grant, ...]:

@@ -2,36 +2,28 @@
 
 A database is a namespace for tables. Their ids are unique in the whole cluster, so rows and indexes need not know which
 database they belong to. A transaction resolves names in its `Transaction.database`.
-
-| name                              | database                                                                      |
-|-----------------------------------|-------------------------------------------------------------------------------|
-| mynode                            | the first, which is always there                                              |
-| postgres, template0, template1    | the first too: programs go there to create or drop others                     |
-| any other                         | what its record says; ids are used again, as names are                        |
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
 from itertools import count
-from typing import Final
 
 import msgpack
 
 from mynode.base.ids import Version
-from mynode.base.sql_errors import DuplicateDatabaseError, InvalidCatalogNameError, ObjectInUseError
+from mynode.base.sql_errors import DuplicateDatabaseError, InvalidCatalogNameError
 from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import (
-    FIRST_NAME,
     Catalog,
     current_table,
-    databases,
     discard,
     drop_relation,
     drop_sequence,
+    mark_access_changed,
     mark_changed,
     put_additions,
     put_object,
@@ -39,26 +31,30 @@ from mynode.relation.catalog import (
     relation_keys,
     roles,
 )
+from mynode.relation.catalog_codec import encode_database
+from mynode.relation.database_names import FIRST_NAME, database_ids, id_of_database, is_alias, remove_name
 from mynode.relation.defaults import drop_defaults
 from mynode.relation.extensions import NO_ADDITIONS
-from mynode.relation.keys import DATABASES, DATABASES_END, database_key, routines_range, schemas_range
-from mynode.relation.roles import old_defaults
-from mynode.relation.schema import Database, Schema
-
-ALSO_FIRST: Final = frozenset(("postgres", "template0", "template1"))
+from mynode.relation.keys import (
+    DATABASES,
+    DATABASES_END,
+    database_key,
+    routines_range,
+    schema_record_key,
+    schemas_range,
+)
+from mynode.relation.names import PUBLIC, is_temporary
+from mynode.relation.roles import SUPERUSER_ID, old_defaults
+from mynode.relation.schema import FIRST_SCHEMA, Database, Schema
 
 
 def find_database(transaction: Transaction, name: str) -> DatabaseId:
     """The id of a database. The read enters the read set. Raises `InvalidCatalogNameError`."""
-    if name == FIRST_NAME or name in ALSO_FIRST:
-        return FIRST_DATABASE
-    record = transaction.get(database_key(name))
-    if record is None:
+    if (found := id_of_database(transaction, name)) is None:
         raise InvalidCatalogNameError(
             f'database "{name}" does not exist',
             hint=f'Create it with CREATE DATABASE. The database "{FIRST_NAME}" always exists.',
         )
-    found: DatabaseId = msgpack.unpackb(record)
     return found
 
 
@@ -66,19 +62,32 @@ def was_dropped(view: ReadView, database: DatabaseId, since: Version) -> bool:
     """Whether the database that had this id at an older version is gone. Another one may have the id now."""
     if database == FIRST_DATABASE or not view.newest_exceeds(DATABASES, DATABASES_END, since):
         return False
-    keys = [database_key(name) for name, number in databases(view).items() if number == database]
+    keys = [database_key(name) for name, number in database_ids(view).items() if number == database]
     return all(view.newest_exceeds(key, key + b"\0", since) for key in keys)
 
 
-def create_database(transaction: Transaction, name: str) -> DatabaseId:
-    """Create a database and return its id. Raises `DuplicateDatabaseError`."""
-    known = databases(transaction)
-    if name in known or name in ALSO_FIRST:
-        raise DuplicateDatabaseError(f'database "{name}" already exists')
+def create_database(transaction: Transaction, draft: Database) -> None:
+    """Create an empty database like the draft, with a free id. Raises `DuplicateDatabaseError`."""
+    known = database_ids(transaction)
+    if draft.name in known:
+        raise DuplicateDatabaseError(f'database "{draft.name}" already exists')
     free = next(number for number in count(1) if number not in known.values())
     require_newest(transaction)
-    transaction.put(database_key(name), msgpack.packb(free))
-    return free
+    transaction.put(database_key(draft.name), msgpack.packb(free))
+    if draft.owner != SUPERUSER_ID:
+        mark_access_changed(transaction)
+    transaction.put(schema_record_key("", free), encode_database(draft))
+
+
+def is_empty(catalog: Catalog) -> bool:
+    """Whether the database has only what a new one has. Temporary objects do not count."""
+    lasting = {name: schema for name, schema in catalog.schemas.items() if not is_temporary(name)}
+    objects = (catalog.tables, catalog.views, catalog.sequences, catalog.routines, catalog.internal_tables)
+    return (
+        lasting == {PUBLIC: FIRST_SCHEMA}
+        and not (catalog.additions or catalog.here.default_grants)
+        and all(is_temporary(each.schema) for kind in objects for each in kind.values())
+    )
 
 
 def move_old_defaults(transaction: Transaction) -> None:
@@ -94,7 +103,7 @@ def move_old_defaults(transaction: Transaction) -> None:
         if role.defaults:
             put_role(transaction, replace(role, defaults=()))
     try:
-        for number in databases(transaction).values():
+        for number in sorted(set(database_ids(transaction).values())):
             transaction.database = number
             mark_changed(transaction)
             catalog = Catalog.load(transaction)
@@ -108,18 +117,15 @@ def move_old_defaults(transaction: Transaction) -> None:
 
 
 def drop_database(transaction: Transaction, name: str) -> None:
-    """Drop the database and everything in it.
+    """Drop an alias, or a database other than the first and everything in it. Raises `InvalidCatalogNameError`.
 
     Concurrent transactions in that database conflict, because each has read its record.
-
-    Raises:
-        InvalidCatalogNameError: the database does not exist.
-        ObjectInUseError: it is the current database or the first database.
     """
     database, here = find_database(transaction, name), transaction.database
-    if database in (here, FIRST_DATABASE):
-        what = "the currently open database" if database == here else f'the database "{FIRST_NAME}"'
-        raise ObjectInUseError(f"cannot drop {what}")
+    require_newest(transaction)
+    if is_alias(name, database):
+        remove_name(transaction, name)
+        return
     transaction.database = database
     try:
         for records in (schemas_range(database), routines_range(database)):
@@ -137,4 +143,4 @@ def drop_database(transaction: Transaction, name: str) -> None:
     finally:
         transaction.database = here
     drop_defaults(transaction, database=database)
-    transaction.delete(database_key(name))
+    remove_name(transaction, name)

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import FIRST_NAME, Catalog, databases
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import FIRST_NAME, databases
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.keys import ABOVE
 from mynode.relation.rows import TableRows, rows_in

@@ -18,7 +18,7 @@
 |                                            | a name, that of the database                |
 | 01 "t" key in UTF-8                        | a table's or view's record, `catalog_codec`;|
 |                                            | for keys see `names`                        |
-| 01 "b" name in UTF-8                       | the id of another database, msgpack integer |
+| 01 "b" name in UTF-8                       | the id of a database, see `database_names`  |
 | 01 "d" database id (4) "c"                 | as 01 "c", for the tables of that database  |
 | 01 "d" database id (4) "e"                 | as 01 "e"                                   |
 | 01 "d" database id (4) "f" id              | as 01 "f" id                                |
@@ -114,6 +114,11 @@ def database_key(name: str) -> bytes:
 def _names(database: DatabaseId) -> bytes:
     """The key prefix of a database's named objects. Table ids need none: they are unique in the cluster."""
     return CATALOG if database == FIRST_DATABASE else _DATABASE.pack(CATALOG, b"d", database)
+
+
+def database_range(database: DatabaseId) -> tuple[bytes, bytes]:
+    """The half-open key range of all records of a database other than the first."""
+    return _names(database), _names(database) + ABOVE
 
 
 def changed_key(database: DatabaseId) -> bytes:

@@ -670,13 +670,16 @@ class Schema(Frozen):
 
 
 class Database(Frozen):
-    """A database. By default, everybody can connect."""
+    """A database. By default, everybody can connect. A `connection_limit` of -1 means none."""
 
     id: DatabaseId = FIRST_DATABASE
     name: str = "mynode"
     owner: int = SUPERUSER_ID
     grants: tuple[Grant, ...] = (Grant(EVERYBODY, "Tc"),)
     default_grants: tuple[DefaultGrants, ...] = ()
+    connection_limit: int = -1
+    allows_connections: bool = True
+    is_template: bool = False
 
 
 FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))

@@ -16,7 +16,8 @@ from collections.abc import Iterator
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog, databases, drop_sequence, drop_table
+from mynode.relation.catalog import Catalog, drop_sequence, drop_table
+from mynode.relation.database_names import databases
 from mynode.relation.dependencies import changes_between, dependents_on, drop_dependents, with_their_dependents
 from mynode.relation.keys import ABOVE, index_prefix_of_table, row_prefix, schema_record_key, schemas_range
 from mynode.relation.names import TEMPORARY

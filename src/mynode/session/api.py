@@ -140,6 +140,7 @@ class ClientState:
 
     Attributes:
         host: the client's IP address, or empty.
+        is_own: whether the client is the node itself.
         secret: lets another node cancel its statements; see `SessionPort.cancel_elsewhere`.
         names: given if it speaks PostgreSQL's protocol, and so has one session.
         cursors: the names of that session's cursors. The connection only reads them.
@@ -149,6 +150,7 @@ class ClientState:
     """
 
     host: str = ""
+    is_own: bool = False
     secret: int | None = None
     names: ProtocolNames | None = None
     cursors: Container[str] = ()

@@ -111,6 +111,7 @@ class Backends:
         backend.client.is_cancelled = True
         if terminates:
             backend.terminate()
+            backend.leave_database()
         return True
 
     def oldest_version(self) -> Version | None:
@@ -128,6 +129,7 @@ class Backend:
     """One session. This is `sql.functions.backends.SessionBackend`.
 
     Attributes:
+        database: the database to which it counts as connected, or empty; see `admission`.
         sql: the running statement, or the last one.
         is_running: whether it still runs.
         took_s: how long the last statement has run.
@@ -148,6 +150,7 @@ class Backend:
         self._data: SessionData = proxy(data)
         self.listener: Listener | None = None
         self.pid = pid
+        self.database = ""
         self.sql = ""
         self.is_running = False
         self.took_s = 0.0
@@ -191,6 +194,10 @@ class Backend:
         if self.listener is not None:
             self.listener.end(why)
         self.send(Signal.ending(why))
+
+    def leave_database(self) -> None:
+        """A session that goes on after `terminate` must enter its database again."""
+        self.database, self._data.needs_defaults = "", True
 
     # --- advisory locks -----------------------------------------------------------------------------------------------
 
@@ -236,7 +243,7 @@ class Backend:
         sql = self.sql if copy is None else copy.sql
         return BackendRow(
             pid=self.pid,
-            datname=data.database,
+            datname=self.database,
             usename=data.user,
             application_name=data.get("application_name")[:MAX_IDENTIFIER_BYTES],
             client_addr=self.client.host,

@@ -1,46 +1,173 @@
-"""CREATE DATABASE and DROP DATABASE."""
+"""CREATE DATABASE, DROP DATABASE, and the options of ALTER DATABASE."""
 
 from __future__ import annotations
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError
+from collections.abc import Callable, Iterable
+from dataclasses import replace
+from datetime import datetime
+from typing import Final, assert_never
+
+from mynode.base.pausing import wait_for
+from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
+    InsufficientPrivilegeError,
+    InvalidParameterValueError,
+    ObjectInUseError,
+    UndefinedObjectError,
+    WrongObjectTypeError,
+)
+from mynode.mvcc.keyspace import FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_database
-from mynode.relation.databases import create_database, drop_database, find_database, move_old_defaults
-from mynode.relation.roles import OWNERSHIP, SUPERUSER_ID
+from mynode.relation.database_names import id_of_database, is_alias
+from mynode.relation.databases import create_database, drop_database, find_database, is_empty, move_old_defaults
+from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
-from mynode.session.steps import WriteResult
-from mynode.sql.binding.privileges import current_role, denied, has_privilege, is_member, role_named
+from mynode.session.backends import Backend
+from mynode.session.setting_values import Integer, read_boolean
+from mynode.sql.binding.privileges import current_role, database_named, denied, has_privilege, is_member, role_named
+from mynode.sql.functions.backends import check_may_signal
+from mynode.sql.functions.sleeping import Sleep
 from mynode.sql.syntax import ast
+from mynode.values.types import MAX_INTEGER
+
+LEAVING_S: Final = 5.0
+"""How long DROP DATABASE waits for sessions to end. A node may not have noticed yet that a client has left."""
+_POLL_S: Final = 0.05
+_LIMIT: Final = Integer("", -1, MAX_INTEGER)
+_UTF8: Final = ("utf8", "utf-8", "unicode", "6")
+_SORT_ORDERS: Final = ("lc_collate", "locale", "icu_locale")
 
 
-def change_databases(transaction: Transaction, change: ast.DatabaseControl, catalog: Catalog) -> WriteResult:
-    """Create or drop a database. Raises `MyNodeError`."""
-    role = current_role(catalog)
-    if isinstance(change, ast.CreateDatabase):
-        if not (role.is_superuser or role.creates_databases):
-            raise InsufficientPrivilegeError(
-                "permission denied to create database", hint="This needs the CREATEDB attribute."
-            )
-        owner = role if change.owner is None else role_named(catalog, change.owner)
-        if not is_member(catalog, role, owner, by_set_role=True):
-            raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-        move_old_defaults(transaction)
-        number = create_database(transaction, change.name)
-        if owner.id != SUPERUSER_ID:
-            put_database(transaction, Database(number, change.name, owner=owner.id))
-        warnings = tuple(Notice(text, "01000", "WARNING") for text in change.warnings)
-        return WriteResult(Completion("CREATE DATABASE", -1, notices=warnings))
-    notices: tuple[Notice, ...] = ()
-    try:
-        find_database(transaction, change.name)
-    except InvalidCatalogNameError as error:
-        if not change.if_exists:
-            raise
-        notices = (Notice(f"{error.message}, skipping"),)
-    else:
-        found = catalog.databases.get(change.name)
-        if found is not None and not has_privilege(catalog, role, found, OWNERSHIP):
-            raise denied(found, OWNERSHIP)
-        drop_database(transaction, change.name)
-    return WriteResult(Completion("DROP DATABASE", -1, notices=notices))
+def change_databases(
+    transaction: Transaction,
+    change: ast.DatabaseControl,
+    catalog: Catalog,
+    backend: Backend,
+    now: Callable[[], datetime],
+) -> Completion:
+    """Carry out the statement. Raises `MyNodeError`."""
+    match change:
+        case ast.CreateDatabase():
+            return _create(transaction, change, catalog)
+        case ast.AlterDatabase():
+            return _alter(transaction, change, catalog)
+        case ast.DropDatabase():
+            return _drop(transaction, change, catalog, backend, now)
+        case _:
+            assert_never(change)
+
+
+def _create(transaction: Transaction, change: ast.CreateDatabase, catalog: Catalog) -> Completion:
+    owner = role = current_role(catalog)
+    if not (role.is_superuser or role.creates_databases):
+        raise InsufficientPrivilegeError(
+            "permission denied to create database", hint="This needs the CREATEDB attribute."
+        )
+    template, notices = "template1", tuple[Notice, ...]()
+    for option in change.options:
+        match option.name, option.value:
+            case "owner", str(name):
+                owner = role_named(catalog, ast.Identifier(name, option.position))
+            case "template", str(name):
+                template = name
+            case "encoding", str(name) if name.lower() not in _UTF8:
+                raise FeatureNotSupportedError("an encoding other than UTF8 is not supported", position=option.position)
+            case kind, str(name) if kind in _SORT_ORDERS and name.partition(".")[0] not in ("C", "POSIX"):
+                notices = (Notice(f'the locale "{name}" has no effect: texts sort by code points', "01000", "WARNING"),)
+    if not is_member(catalog, role, owner, by_set_role=True):
+        raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
+    _check_template(transaction, template, catalog)
+    move_old_defaults(transaction)
+    create_database(transaction, _with_options(Database(name=change.name, owner=owner.id), change.options))
+    return Completion("CREATE DATABASE", -1, notices=notices)
+
+
+def _check_template(transaction: Transaction, name: str, catalog: Catalog) -> None:
+    """A new database is empty, so its template must be empty too. An alias stands for an empty one."""
+    if is_alias(name, find_database(transaction, name)):
+        return
+    template = database_named(catalog, name)
+    if not (template.is_template or has_privilege(catalog, current_role(catalog), template, OWNERSHIP)):
+        raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')
+    if not is_empty(Catalog.load(transaction.view, template.id)):
+        raise FeatureNotSupportedError(
+            f'copying a database is not supported yet, and the template "{name}" is not empty',
+            hint="Use TEMPLATE template0, and load a dump of the template if you need its objects.",
+        )
+
+
+def _with_options(database: Database, options: Iterable[ast.DatabaseOption]) -> Database:
+    for option in options:
+        match option.name, option.value:
+            case "allow_connections", value:
+                database = replace(database, allows_connections=read_boolean(option.name, value or "on") == "on")
+            case "is_template", value:
+                database = replace(database, is_template=read_boolean(option.name, value or "off") == "on")
+            case "connection_limit", value:
+                database = replace(database, connection_limit=_LIMIT.number(option.name, value or "-1"))
+            case "tablespace", str(name) if name != "pg_default":
+                raise UndefinedObjectError(f'tablespace "{name}" does not exist', position=option.position)
+    return database
+
+
+def _owned(transaction: Transaction, name: str, catalog: Catalog) -> Database:
+    find_database(transaction, name)
+    database = database_named(catalog, name)
+    if not has_privilege(catalog, current_role(catalog), database, OWNERSHIP):
+        raise denied(database, OWNERSHIP)
+    return database
+
+
+def _alter(transaction: Transaction, change: ast.AlterDatabase, catalog: Catalog) -> Completion:
+    database = _with_options(_owned(transaction, change.name, catalog), change.options)
+    if is_alias(change.name, database.id):
+        raise WrongObjectTypeError(
+            f'"{change.name}" is another name for the database "{database.name}"',
+            hint="Name that database, or drop this name and create a database with it.",
+        )
+    if database.id == transaction.database and not database.allows_connections:
+        raise InvalidParameterValueError("cannot disallow connections for current database")
+    put_database(transaction, database)
+    return Completion("ALTER DATABASE", -1)
+
+
+def _drop(
+    transaction: Transaction, change: ast.DropDatabase, catalog: Catalog, backend: Backend, now: Callable[[], datetime]
+) -> Completion:
+    name = change.name
+    if change.if_exists and id_of_database(transaction, name) is None:
+        return Completion("DROP DATABASE", -1, notices=(Notice(f'database "{name}" does not exist, skipping'),))
+    database = _owned(transaction, name, catalog)
+    if not is_alias(name, database.id):
+        if database.is_template:
+            raise WrongObjectTypeError("cannot drop a template database", hint="Set IS_TEMPLATE false first.")
+        if database.id == transaction.database:
+            raise ObjectInUseError("cannot drop the currently open database")
+        if database.id == FIRST_DATABASE:
+            raise ObjectInUseError(f'cannot drop the database "{name}"')
+        _wait_until_unused(change, catalog, backend, now)
+    drop_database(transaction, name)
+    return Completion("DROP DATABASE", -1)
+
+
+def _wait_until_unused(
+    change: ast.DropDatabase, catalog: Catalog, backend: Backend, now: Callable[[], datetime]
+) -> None:
+    """A session that arrives after this gets an error from its next statement, and commits nothing after the drop."""
+    for waits_left in range(round(LEAVING_S / _POLL_S), -1, -1):
+        if not (users := [row for row in backend.rows(None, now()) if row.datname == change.name]):
+            return
+        if change.is_forced:
+            for row in users:
+                check_may_signal(catalog, row.usename, terminates=True)
+            for row in users:
+                backend.signal(row.pid, terminates=True)
+        if waits_left:
+            wait_for(Sleep(_POLL_S))
+    raise ObjectInUseError(
+        f'database "{change.name}" is being accessed by other users',
+        detail=f"Other sessions that use the database: {len(users)}.",
+        hint="Close them, or add WITH (FORCE).",
+    )

@@ -34,14 +34,16 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import FIRST_NAME, read_catalog
+from mynode.relation.catalog import read_catalog
 from mynode.relation.counters import Numbers
+from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.databases import find_database, was_dropped
 from mynode.relation.keys import CATALOG_END
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session import as_of as old_views
 from mynode.session import databases, prepared_statements, repeated
+from mynode.session.admission import admit
 from mynode.session.api import (
     ColumnInfo,
     Completion,
@@ -56,7 +58,7 @@ from mynode.session.api import (
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
-from mynode.session.settings import shown_columns
+from mynode.session.settings import DATABASE, shown_columns
 from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view
 from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
@@ -149,6 +151,16 @@ class Runner:
         """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
 
     # --- what a statement reads --------------------------------------------------------------------------------------
+
+    def enter(self, view: ReadView, database: str) -> None:
+        """Let the session into a database, and adopt the stored defaults. Raises the errors of `admit`.
+
+        The view must be fresh, or a node that is behind would overlook a default or a limit.
+        """
+        data, catalog = self.data, self._engine.catalog(view)
+        if (name := admit(data.backend, catalog, data.user, database, self.now())) != data.database:
+            data.use(data.state.settings.set(DATABASE, None if name == FIRST_NAME else name))
+        data.take_defaults(view, catalog)
 
     def opened(self, block: TransactionBlock, *, takes_snapshot: bool = True) -> Steps[Coordinator]:
         """The block's coordinator, with the view that its level gives to the next statement."""
@@ -446,10 +458,9 @@ class Runner:
             transaction = transaction.unrecorded()
             if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
                 transaction.check_writable(command)
-        if isinstance(parsed.control, (ast.CreateDatabase, ast.DropDatabase)):
-            catalog = self._engine.catalog(transaction)
-            result = databases.change_databases(transaction, parsed.control, catalog)
-            return Collected(result.completion)
+        if isinstance(parsed.control, ast.DatabaseControl):
+            catalog, backend = self._engine.catalog(transaction), self.data.backend
+            return Collected(databases.change_databases(transaction, parsed.control, catalog, backend, self.now))
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         return Collected.of(run, prepared.columns)
 

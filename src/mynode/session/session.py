@@ -26,9 +26,10 @@ from mynode.session import cursor_control, together
 from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.data import SessionRegistry
-from mynode.session.effects import Emit, Limit, OpenView
+from mynode.session.effects import Emit, Limit, OpenFreshView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
+from mynode.session.settings import DATABASE
 from mynode.session.short import Shortcut
 from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
@@ -229,9 +230,8 @@ class Session:
         was_in_block = data.block is not None
         data.settled = data.state.settings
         try:
-            if data.needs_defaults and data.block is None:
-                view = yield from open_view(OpenView(request.floor))
-                data.take_defaults(view, self._engine.catalog(view))
+            if data.needs_defaults and data.block is None and not self._sets_database(request):
+                self._runner.enter((yield from open_view(OpenFreshView())), data.database)
             data.set_variables()
             report_to(data.backend.note_progress)
             if (timeout_ms := data.timeout_ms) is not None:
@@ -265,6 +265,13 @@ class Session:
             if error.sqlstate == AdvisoryLocksLostError.sqlstate:
                 data.advisory.note_told()
             yield self._runner.error(request, error, retryable=error.retryable and not was_in_block)
+
+    def _sets_database(self, request: StatementRequest) -> bool:
+        """Such a statement needs no access to the database that the session leaves."""
+        if self._registry.statistics.counts_of(request.sql).word not in ("set", "reset"):
+            return False
+        control = self._engine.parse(request.sql).control
+        return isinstance(control, ast.SetVariable) and control.name == DATABASE
 
     def _run(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Hand the statement to the part of the session that runs statements of its kind."""

@@ -35,7 +35,7 @@ from mynode.base.sql_errors import (
     UndefinedSettingError,
 )
 from mynode.base.versions import POSTGRESQL_VERSION_NUMBER, SERVER_VERSION
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.names import DEFAULT_PATH, SearchPath, read_path
 from mynode.relation.notifications import Channel
 from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, SUPERUSER, Identity

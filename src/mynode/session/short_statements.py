@@ -34,6 +34,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import changes_catalog
 from mynode.relation.counters import Numbers
+from mynode.session.admission import must_count
 from mynode.session.api import StatementReply, StatementRequest, TypeNames
 from mynode.session.batch_messages import (
     BatchAnswer,
@@ -45,7 +46,7 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
-from mynode.session.effects import EarlyQuery, Emit, OpenView, RunInBatch
+from mynode.session.effects import EarlyQuery, Emit, OpenFreshView, OpenView, RunInBatch
 from mynode.session.explicit import BEGUN, COMMITTED, ENCODED_COMMIT, ExplicitTransactions, lost_conflict
 from mynode.session.runner import Runner
 from mynode.session.settings import DATABASE, TRACE, shows_system
@@ -198,8 +199,12 @@ class ShortStatements:
     # --- outside a transaction ----------------------------------------------------------------------------------------
 
     def _with_defaults(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        data, view = self._data, (yield from open_view(OpenView(request.floor)))
-        data.take_defaults(view, self._engine.catalog(view))
+        if counts.word in ("set", "reset"):  # It may choose another database.
+            return None
+        data, view = self._data, (yield from open_view(OpenFreshView()))
+        if must_count(data.backend, self._engine.catalog(view), data.user, data.database):
+            return None
+        self._runner.enter(view, data.database)
         data.locks.timeout_ms = data.state.settings.effective.lock_timeout_ms
         return None if data.is_tracing else (yield from self.run(request, counts))
 

@@ -1,4 +1,4 @@
-"""Runs PREPARE, DEALLOCATE, SET, RESET, SHOW and DISCARD; also ALTER SYSTEM, and CREATE and DROP DATABASE."""
+"""Runs PREPARE, DEALLOCATE, SET, RESET, SHOW and DISCARD; also ALTER SYSTEM, and the statements on databases."""
 
 from __future__ import annotations
 
@@ -11,9 +11,8 @@ from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     NoActiveTransactionError,
 )
-from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.relation.databases import find_database
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.roles import FOR_SUPERUSERS, GUARDED_SETTINGS
 from mynode.session import prepared_statements
 from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
@@ -78,7 +77,7 @@ class StateControl:
                 yield self._runner.done(request, WriteResult(Completion(tag, -1)), request.floor)
             case ast.SetVariable() | ast.SetTransaction():
                 yield self._runner.done(request, WriteResult((yield from self._set(request, control))), request.floor)
-            case ast.AlterSystem() | ast.CreateDatabase() | ast.DropDatabase():
+            case ast.AlterSystem() | ast.CreateDatabase() | ast.AlterDatabase() | ast.DropDatabase():
                 if self._data.block is not None:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
@@ -174,14 +173,10 @@ class StateControl:
         return self._engine.catalog((yield from self._runner.source()))
 
     def _enter_database(self, name: str | None) -> Steps[None]:
-        """Raises `InvalidCatalogNameError` if it does not exist, and `ActiveTransactionError` inside a transaction."""
-        data = self._data
-        if data.block is not None:
+        """Raises the errors of `Runner.enter`, and `ActiveTransactionError` inside a transaction."""
+        if self._data.block is not None:
             raise ActiveTransactionError(f"{DATABASE} cannot be changed inside a transaction block")
-        view = yield from open_view(OpenFreshView())
-        find_database(Transaction(view), FIRST_NAME if name is None else name)
-        data.use(data.state.settings.set(DATABASE, name))
-        data.take_defaults(view, self._engine.catalog(view))
+        self._runner.enter((yield from open_view(OpenFreshView())), FIRST_NAME if name is None else name)
 
 
 def _in_vain(request: StatementRequest, command: str) -> Completion:

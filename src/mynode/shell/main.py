@@ -12,7 +12,7 @@ from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_INTERRUPTED, exit_code
 from mynode.observability.logging import log_warnings_only
-from mynode.relation.catalog import FIRST_NAME
+from mynode.relation.database_names import FIRST_NAME
 from mynode.shell.formats import Format
 from mynode.shell.printer import Printer
 from mynode.shell.refusals import Refusals

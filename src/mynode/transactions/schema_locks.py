@@ -151,8 +151,8 @@ def _record(key: bytes, value: bytes | None) -> _Record:
         reader.schema(schema)
     elif kind is RecordKind.ADDITIONS:
         reader.additions(decode_additions(value))
-    elif kind is RecordKind.DATABASE:
-        reader.provides[_object("database", msgpack.unpackb(value))] = set()
+    elif kind is RecordKind.DATABASE and (number := msgpack.unpackb(value)) is not None:
+        reader.provides[_object("database", number)] = set()
     elif kind is RecordKind.ROLE:
         reader.provides[_object("role", decode_role(value).id)] = set()
     elif kind is RecordKind.DEFAULTS:

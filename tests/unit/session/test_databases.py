@@ -76,6 +76,7 @@ def test_a_transaction_stays_in_its_database(cluster: SessionDatabase) -> None:
     fails(other, "SELECT set_config('database', 'mynode', false)", CannotChangeSettingError)
 
 
+@pytest.mark.usefixtures("unseen_sessions")
 def test_a_dropped_database_is_gone_for_all(cluster: SessionDatabase) -> None:
     first, other, late = cluster.session(), session_in(cluster, "other"), session_in(cluster, "other")
     other.execute("CREATE TABLE t (a INTEGER PRIMARY KEY)")

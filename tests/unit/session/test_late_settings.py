@@ -61,9 +61,8 @@ def test_the_first_state_of_an_aggregate():
         *((each, False) for each in ("ns::text", "spans::time[]", "z AT TIME ZONE 'UTC'")),
     ],
 )
-def test_a_key_that_depends_on_the_session_gives_a_warning_or_an_error(key, depends):
+def test_a_key_that_depends_on_the_session_is_refused(key, depends):
     session, columns = SessionDatabase().session(), "(z TIMESTAMPTZ, zs TIMESTAMPTZ[], spans INTERVAL[], ns INT[])"
     session.execute(f"CREATE TABLE t {columns}")
-    index = session.answer(f"CREATE INDEX ON t (({key}))")
-    assert (index.error, len(index.notices)) == (None, depends)
+    assert (session.answer(f"CREATE INDEX ON t (({key}))").error is not None) == depends
     assert (session.answer(f"CREATE TABLE p {columns} PARTITION BY LIST (({key}))").error is not None) == depends

@@ -19,7 +19,8 @@ from mynode.base.process.imports import late_import
 from mynode.mvcc.keyspace import CATALOG, INDEXES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import Catalog, databases
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import databases
 from mynode.relation.keys import ABOVE, CATALOG_END, row_prefix
 from mynode.relation.names import is_temporary
 from mynode.relation.statistics.records import expression_slots, statistics_of

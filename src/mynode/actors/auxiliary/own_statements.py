@@ -36,6 +36,7 @@ async def run_own_statement(
     )
     try:
         with closing(front.connect()) as connection:
+            connection.client.is_own = True
             connection.submit([request])
             return next((reply.error for reply in await connection.replies() if reply.error is not None), None)
     except MyNodeError as error:

@@ -32,7 +32,8 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.raft.effects import LeaderChange, Role
 from mynode.raft.membership import Membership
-from mynode.relation.catalog import Catalog, databases
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import databases
 from mynode.upgrade import isolation_levels
 from mynode.upgrade.migration import STEPS
 from mynode.upgrade.tasks import Task

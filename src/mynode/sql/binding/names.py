@@ -24,8 +24,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.locks import Locks, Modes
 from mynode.relation.acl import has_columns
-from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.catalog import Catalog
 from mynode.relation.dependencies import object_with
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import (
@@ -192,9 +191,7 @@ class TableNames:
 
     def _check_database(self, name: ast.TableName) -> None:
         """Raises `FeatureNotSupportedError` if the name has a database that is not the current one."""
-        if name.database is not None and self.catalog.database_name != (
-            FIRST_NAME if name.database in ALSO_FIRST else name.database
-        ):
+        if name.database is not None and self.catalog.database_named(name.database) != self.catalog.here:
             raise FeatureNotSupportedError(
                 f'cross-database references are not implemented: "{name.database}.{name}"', position=name.position
             )

@@ -17,8 +17,7 @@ from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError, SqlError, UndefinedObjectError
 from mynode.relation.acl import ANY_COLUMN, Acl, HasRights, Owned, allows
-from mynode.relation.catalog import FIRST_NAME, Catalog
-from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.catalog import Catalog
 from mynode.relation.names import INTERNAL, is_own_temporary
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
@@ -276,7 +275,7 @@ def find_role(catalog: Catalog, name: str, position: int | None = None) -> Role:
 
 def database_named(catalog: Catalog, name: str, position: int | None = None) -> Database:
     """The database with this name. Raises `InvalidCatalogNameError`."""
-    found = catalog.databases.get(FIRST_NAME if name in ALSO_FIRST else name)
+    found = catalog.database_named(name)
     if found is None:
         raise InvalidCatalogNameError(f'database "{name}" does not exist', position=position)
     return found

@@ -8,7 +8,7 @@ from functools import cache, partial
 from typing import Final
 
 from mynode.base.pausing import with_pauses
-from mynode.relation.catalog import FIRST_NAME, Catalog
+from mynode.relation.catalog import Catalog
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID
 from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
@@ -31,7 +31,7 @@ def _activity(context: BackendContext) -> Iterator[Row]:
         role = catalog.roles.get(row.usename)
         names = (
             database_oid(catalog, row.datname),
-            row.datname,
+            row.datname or None,
             row.pid,
             None if role is None else role.id,
             row.usename,
@@ -86,9 +86,10 @@ ACTIVITY_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterat
 """The tables whose rows come from other nodes too: the columns that have values, and what computes these."""
 
 
-def database_oid(catalog: Catalog, database: str) -> int:
-    """The oid of a session's database."""
-    return FIRST_DATABASE_OID + (catalog.databases.get(database) or catalog.databases[FIRST_NAME]).id
+def database_oid(catalog: Catalog, database: str) -> int | None:
+    """The oid of a session's database, if it has one."""
+    found = catalog.database_named(database)
+    return None if found is None else FIRST_DATABASE_OID + found.id
 
 
 def _time(microseconds: int | None) -> datetime | None:

@@ -241,8 +241,9 @@ def _databases(objects: CatalogObjects) -> Iterator[Row]:
             database.owner,
             _UTF8,
             "c",
-            True,
-            -1,
+            database.is_template,
+            database.allows_connections,
+            database.connection_limit,
             1663,
             "C",
             "C.UTF-8",
@@ -303,7 +304,8 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         ),
     ),
     "pg_catalog.pg_database": Filling(
-        "oid datname datdba encoding datlocprovider datallowconn datconnlimit dattablespace datcollate datctype datacl",
+        "oid datname datdba encoding datlocprovider datistemplate datallowconn datconnlimit dattablespace datcollate "
+        "datctype datacl",
         _databases,
     ),
     "pg_catalog.pg_tablespace": Filling(

@@ -13,8 +13,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.acl import ANY_COLUMN, SYSTEM_COLUMNS
-from mynode.relation.catalog import FIRST_NAME, FIRST_OID, Catalog
-from mynode.relation.databases import ALSO_FIRST
+from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.roles import (
     EVERYBODY,
     EXECUTE,
@@ -147,7 +146,7 @@ def _database(objects: CatalogObjects, named: int | str) -> Database | None:
     databases = objects.catalog.databases
     if isinstance(named, int):
         return next((each for each in databases.values() if FIRST_DATABASE_OID + each.id == named), None)
-    found = databases.get(FIRST_NAME if named in ALSO_FIRST else named)
+    found = objects.catalog.database_named(named)
     if found is None:
         raise InvalidCatalogNameError(f'database "{named}" does not exist')
     return found

@@ -127,7 +127,7 @@ def may_inspect(catalog: Catalog, user: str, predefined: int = READ_ALL_STATS) -
     )
 
 
-def _check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
+def check_may_signal(catalog: Catalog, user: str, *, terminates: bool) -> None:
     """As in PostgreSQL. Operators count as `pg_signal_backend`, and may also cancel a superuser's statement."""
     roles = (catalog.present or catalog).roles
     role, target = roles.get(identity().role), roles.get(user)
@@ -148,7 +148,7 @@ def _signal(context: BackendContext, pid: int, timeout_ms: int = 0, *, terminate
     found = backend.rows(pid, context.present()) if pid > 0 else []
     if not found:
         return False
-    _check_may_signal(context.unrecorded_catalog(), found[0].usename, terminates=terminates)
+    check_may_signal(context.unrecorded_catalog(), found[0].usename, terminates=terminates)
     if not backend.signal(pid, terminates=terminates):
         return False
     if pid == backend.pid:

@@ -19,7 +19,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.base.versions import SERVER_VERSION
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import FIRST_NAME, Catalog
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.roles import GUARDED_SETTINGS, OPERATOR, identity
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext

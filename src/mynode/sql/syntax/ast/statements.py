@@ -262,28 +262,40 @@ class Notify(Located):
     position: int
 
 
-class CreateDatabase(Located):
-    """`CREATE DATABASE name [options]`. The parser rejects the options that are not supported.
-
-    Attributes:
-        warnings: about options that have no effect.
-    """
+class DatabaseOption(Located):
+    """`name [=] value`, where None stands for DEFAULT. The name of `CONNECTION LIMIT` is `connection_limit`."""
 
     name: str
+    value: str | None
     position: int
-    owner: Identifier | None = None
-    warnings: tuple[str, ...] = ()
+
+
+class CreateDatabase(Located):
+    """`CREATE DATABASE name [options]`."""
+
+    name: str
+    options: tuple[DatabaseOption, ...]
+    position: int
+
+
+class AlterDatabase(Located):
+    """`ALTER DATABASE name [WITH] options`."""
+
+    name: str
+    options: tuple[DatabaseOption, ...]
+    position: int
 
 
 class DropDatabase(Located):
-    """`DROP DATABASE [IF EXISTS] name`."""
+    """`DROP DATABASE [IF EXISTS] name [(FORCE)]`."""
 
     name: str
     if_exists: bool
+    is_forced: bool
     position: int
 
 
-DatabaseControl: TypeAlias = CreateDatabase | DropDatabase
+DatabaseControl: TypeAlias = CreateDatabase | AlterDatabase | DropDatabase
 CursorControl: TypeAlias = DeclareCursor | Fetch | CloseCursor
 StateControl: TypeAlias = (
     Prepare

@@ -8,6 +8,7 @@ from typing import Final
 
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser import databases
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.indexes import parse_stored_expression
@@ -70,7 +71,7 @@ _LATER_ACTIONS: Final = (
 
 def parse_alter(
     cursor: Cursor,
-) -> ast.SchemaChange | ast.AlterSystem | ast.Maintain | ast.AccessChange:
+) -> ast.SchemaChange | ast.AlterSystem | ast.AlterDatabase | ast.Maintain | ast.AccessChange:
     """`ALTER TABLE [IF EXISTS] table {RENAME ... | alteration, ...}`, or ALTER of something else."""
     position = cursor.advance().position
     if cursor.token.value == "system":
@@ -115,7 +116,7 @@ def parse_alter(
 
 def _parse_alter_other(
     cursor: Cursor, position: int
-) -> ast.ChangeOwner | ast.AlterDefaults | ast.Maintain | ast.AlterRelation:
+) -> ast.ChangeOwner | ast.AlterDefaults | ast.AlterDatabase | ast.Maintain | ast.AlterRelation:
     """`kind name OWNER TO role`, `DATABASE name {SET | RESET} ...` or `{VIEW | INDEX} name action`, after ALTER."""
     kind = cursor.advance().value.upper()
     if_exists = cursor.accept_words("IF", "EXISTS")
@@ -129,6 +130,8 @@ def _parse_alter_other(
         return ast.AlterRelation(kind.lower(), name, if_exists, _parse_relation_action(cursor, kind), position)
     if kind == "DATABASE" and cursor.symbol in ("SET", "RESET") and name.schema is None:
         return parse_defaults(cursor, kind, None, ast.Identifier(name.name, name.position), position)
+    if kind == "DATABASE" and name.schema is None and databases.at_database_options(cursor):
+        return databases.parse_alter_database(cursor, name.name, position)
     if kind == "INDEX" and cursor.accept("ALTER"):
         cursor.accept("COLUMN")
         cursor.expect(INTEGER)

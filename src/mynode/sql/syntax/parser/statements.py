@@ -136,7 +136,7 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
         return replace(statement, explained=options)
     if isinstance(
         statement,
-        (ast.AlterSystem, ast.CreateDatabase, ast.DropDatabase, ast.Maintain, ast.Reindex, ast.AccessChange),
+        (ast.AlterSystem, ast.DatabaseControl, ast.Maintain, ast.Reindex, ast.AccessChange),
     ):
         command = cursor.text_since(start).split()[:2]
         raise FeatureNotSupportedError(
