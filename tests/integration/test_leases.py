@@ -43,7 +43,7 @@ async def time_of_read(cluster: InProcessCluster, node_id: int) -> float:
 
 @pytest.mark.parametrize(
     ("size", "lease_reads", "round_trips"),
-    [(3, False, (1, 1)), (5, False, (1, 2)), (3, True, (0, 1)), (5, True, (0, 1))],
+    [(3, False, (1, 1)), (5, False, (1, 1)), (3, True, (0, 1)), (5, True, (0, 1))],
 )
 async def test_what_a_read_waits_for(size, lease_reads, round_trips, autojump_clock: MockClock) -> None:
     async with cluster_with(lease_reads=lease_reads, size=size) as cluster:
