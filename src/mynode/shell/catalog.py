@@ -19,16 +19,17 @@ _REST = (
     ELSE coalesce(column_default, 'GENERATED ALWAYS AS (' || generation_expression || ') STORED') END
     FROM information_schema.columns WHERE table_name = ?
     AND (is_identity = 'YES' OR column_default IS NOT NULL OR is_generated = 'ALWAYS') ORDER BY ordinal_position""",
-    """SELECT conname, pg_get_constraintdef(c.oid, true) FROM pg_constraint AS c JOIN pg_class AS t ON t.oid = conrelid
-    WHERE contype = 'c' AND relname = ? ORDER BY 1""",
-    """SELECT constraint_name, string_agg(k.column_name, ', ' ORDER BY k.ordinal_position),
-    (SELECT min(u.table_name) FROM information_schema.constraint_column_usage AS u
+    """SELECT conname, pg_catalog.pg_get_constraintdef(c.oid, true)
+    FROM pg_constraint AS c JOIN pg_class AS t ON t.oid = conrelid WHERE contype = 'c' AND relname = ? ORDER BY 1""",
+    """SELECT constraint_name, pg_catalog.string_agg(k.column_name, ', ' ORDER BY k.ordinal_position),
+    (SELECT pg_catalog.min(u.table_name) FROM information_schema.constraint_column_usage AS u
     WHERE u.constraint_name = r.constraint_name), 'ON DELETE ' || delete_rule || ' ON UPDATE ' || update_rule
     FROM information_schema.referential_constraints AS r JOIN information_schema.key_column_usage AS k
     USING (constraint_name) WHERE k.table_name = ? GROUP BY constraint_name, delete_rule, update_rule ORDER BY 1""",
-    "SELECT pg_get_viewdef(oid, true) FROM pg_class WHERE relkind = 'v' AND relname = ?",
+    "SELECT pg_catalog.pg_get_viewdef(oid, true) FROM pg_class WHERE relkind = 'v' AND relname = ?",
 )
-"""The queries of `describe_rest`, each with a table's name as its parameter."""
+"""The queries of `describe_rest`, each with a table's name as its parameter. Functions have their schema, so that
+another role's overloads do not run with the user's rights."""
 
 
 @dataclass(frozen=True, slots=True)
