@@ -12,12 +12,9 @@ Errors caused by a statement's text, types or data are in `sql_errors`. `remote_
 
 from __future__ import annotations
 
-from typing import Any, TypeVar
+from typing import Any
 
 from mynode.base.frozen import Frozen
-
-E = TypeVar("E", bound=Exception)
-"""Release d7b95e6 has offered this name."""
 
 
 def recipe(error: Exception) -> tuple[object, ...]:

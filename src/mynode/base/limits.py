@@ -52,7 +52,7 @@ MAX_ARRAY_ELEMENTS: Final = 1024 * 1024
 MAX_TRANSACTION_BYTES: Final = 8 * MIB
 """One log entry of a transaction: its read set, write set and result."""
 MAX_WRITES_BYTES: Final = 32 * MIB
-"""The definitions and notifications that one transaction writes. Until all nodes read format 3, its rows count too."""
+"""The definitions and notifications that one transaction writes."""
 WRITES_PART_BYTES: Final = 1 * MIB
 """One batch of an index build."""
 SPILLED_WRITES_BYTES: Final = 2 * MIB

@@ -5,7 +5,7 @@ trip. Instead, the state machine itself adds to the counter when it applies the 
 
 The record of a counter is the next free number, a msgpack integer. A counter without a record is at 1.
 
-This is how nodes draw numbers until all of them read format 3. Then `relation.number_keeper` takes over.
+Only logs from before format 3 have such entries. Today `relation.number_keeper` hands out the numbers.
 """
 
 from __future__ import annotations

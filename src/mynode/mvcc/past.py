@@ -104,7 +104,7 @@ class Past:
             yield from self._trickle.collect(editor, index, self.retention.watermark(index), sample)
 
     def retain(self, editor: TreeEditor, index: LogIndex, entries: int, age_s: int) -> None:
-        """Change how much is kept. An age is proposed only when all nodes have format 3."""
+        """Change how much is kept."""
         if self.retention.since:  # What had expired stays unreadable, although it may not be collected yet.
             editor.put(HORIZON_KEY, index, encode_number(max(horizon(editor), self.retention.oldest_wanted(index))))
         retention = self.retention.changed(index, entries, age_s)

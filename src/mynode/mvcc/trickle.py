@@ -1,11 +1,12 @@
-"""How the past is kept and collected before format 3. It stays for old logs, and for clusters with an old node.
+"""How the past is kept and collected before format 3. It stays for the logs and directories of that time.
 
 The watermark follows the log's index, and each entry removes a few of the records that it has passed. So nothing is
 collected on an idle cluster, and all tombstones are listed in memory. The history is limited in its number of records
 and in the length of its values; where it has a gap, the horizon moves past that. A record of the history has the
 version of the entry that made it, and the replaced version in the first 8 bytes of its value. An insertion makes none.
 
-An old node applies the same entries, so nothing here may change what it does to the tree.
+Other nodes may have applied the same entries with an earlier release, so nothing here may change what
+it does to the tree.
 """
 
 from __future__ import annotations

@@ -9,7 +9,7 @@ The key of a counter's record is 04, then the counter's id in 4 bytes. The value
 |-------------------------|----------------------------------------------|---------------------------------------------|
 | n, or no record for 1   | n - 1 numbers are used, from `first` on      | the transaction that creates the counter,   |
 |                         |                                              | and `DrawCommand` (`mvcc.counters`)         |
-| [last_value, is_called] | the same as in PostgreSQL                    | the leader, once all nodes read format 3    |
+| [last_value, is_called] | the same as in PostgreSQL                    | the leader                                  |
 """
 
 from __future__ import annotations

@@ -135,7 +135,7 @@ class Role:
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
         connection_limit: how many sessions it may have; -1 for any number.
-        defaults: set by ALTER DEFAULT PRIVILEGES in an older release, or while one of its nodes remains.
+        defaults: set by ALTER DEFAULT PRIVILEGES in an older release.
     """
 
     id: int

@@ -15,7 +15,7 @@
 | 11  | SnapshotChunk        | term, index, index_term, membership, offset, data, checksum, last  |
 | 12  | SnapshotResponse     | term, index, index_term, size                                      |
 | 13  | Removed              | term, index                                                        |
-| 14  | WitnessedReadRequest | term, token, [node, …]; only to a leader of format 3               |
+| 14  | WitnessedReadRequest | term, token, [node, …]                                             |
 
 | part     | value                                                                      |
 |----------|----------------------------------------------------------------------------|

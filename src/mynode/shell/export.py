@@ -99,8 +99,7 @@ _ADDITIONS: Final = (
     FROM pg_ts_config_map JOIN pg_ts_config ON oid = mapcfg JOIN ts_token_type('default') ON tokid = maptokentype
     WHERE cfgnamespace <> 'pg_catalog'::regnamespace GROUP BY mapcfg, alias ORDER BY mapcfg, alias""",
 )
-"""Extensions and text search objects. An older node, which has neither, cannot run the last three."""
-_SEARCH_OBJECTS: Final = "SELECT oid::text FROM pg_ts_dict LIMIT 1"
+"""Extensions and text search objects."""
 _COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, LOCALE = %L, DETERMINISTIC = %s)',
         collnamespace::regnamespace, collname, CASE collprovider WHEN 'i' THEN 'icu' ELSE 'libc' END,
         coalesce(colliculocale, collcollate), collisdeterministic::text)
@@ -307,8 +306,6 @@ async def _write_sql(session: Session, schema: _Schema, file: BinaryIO, progress
 async def _write_large_objects(session: Session, version: Version, write: Callable[[Iterable[str]], None]) -> None:
     """Most objects are short, so the first piece of all of them comes from one query."""
     source = f"FROM pg_largeobject_metadata AS OF SYSTEM TIME {version}"
-    if not (await session.execute(f"SELECT 1 {source} LIMIT 1")).rows:
-        return  # An older node has no `lo_get`.
     longer: list[Value] = []
     query = checked(f"SELECT oid, encode(lo_get(oid, 0, {_FIRST_PIECE_BYTES}), 'hex') {source}", ())
     async with session.stream_within(Limit(trio.current_time() + _TIMEOUT_S), query) as batches:
@@ -362,9 +359,8 @@ async def _read_schema(session: Session) -> _Schema:
         version = (await session.execute("SELECT 1")).version
         relations = await texts(_RELATIONS)
         columns, constraints, indexes = [await texts(query) for query in (_COLUMNS, _CONSTRAINTS, _INDEXES)]
-        additions = _ADDITIONS if await texts(_SEARCH_OBJECTS) else _ADDITIONS[:1]
         before = [
-            row[0] for query in (_SCHEMAS, *additions, _COLLATIONS, _ENUMS, _RANGES) for row in await texts(query)
+            row[0] for query in (_SCHEMAS, *_ADDITIONS, _COLLATIONS, _ENUMS, _RANGES) for row in await texts(query)
         ]
         defaults = [row[0] for row in await texts(_DEFAULTS)]
         names = {oid: name for oid, name, _ in relations}

@@ -134,7 +134,7 @@ def _next_step(view: ReadView, version: Version) -> tuple[FoldCommand, int] | No
 def send_ahead(writes: tuple[Write, ...]) -> Steps[tuple[LogIndex, ...] | Outcome]:
     """Propose writes that cannot be staged as `PartCommand`s, unless they fit into the last entry. Returns the parts.
 
-    These are many definitions or notifications, or any writes while some nodes have an older version.
+    These are many definitions or notifications.
     """
     chunk = [key for key, _ in writes], [value for _, value in writes]
     if encoded_bytes(*chunk) <= _MOST_AT_ONCE_BYTES:

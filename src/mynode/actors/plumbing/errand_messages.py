@@ -1,4 +1,4 @@
-"""The messages in which nodes exchange errands and their results. They are new in format 3 (`base.versions`).
+"""The messages in which nodes exchange errands and their results.
 
 Each is a msgpack array of its tag and its fields, which msgspec checks against these annotations.
 """
