@@ -198,6 +198,16 @@ async def test_collected_binary_rows_can_have_nulls_anywhere(client) -> None:
     assert (await client.ask(run("SELECT sum(small) + sum(single) + sum(big) / 2 ^ 40 FROM c")))[0] == "7"
 
 
+async def test_all_parts_and_routines_have_one_statement_timestamp(client, monkeypatch) -> None:
+    late = "CREATE FUNCTION late() RETURNS timestamptz LANGUAGE sql AS 'SELECT 1; SELECT statement_timestamp()'"
+    await client.ask(run("ALTER TABLE t ADD at timestamptz DEFAULT statement_timestamp()", late))
+    monkeypatch.setattr(copying, "ROWS_AT_ONCE", 2)
+    for first in 0, 5:
+        assert await copied(client, "COPY t (a) FROM STDIN", range(first, first + 5)) == ["COPY 5"]
+    assert (await client.ask(run("SELECT count(DISTINCT at) FROM t")))[0] == "2"
+    assert (await client.ask(run("SELECT late() = late() AND late() = statement_timestamp()")))[0] == "t"
+
+
 async def test_a_policy_does_not_see_the_earlier_parts(client, monkeypatch) -> None:
     policy = "CREATE POLICY few ON t FOR INSERT WITH CHECK ((SELECT count(*) FROM every) = 0)"
     grants = "CREATE ROLE loader", "GRANT ALL ON t, every TO loader", "ALTER TABLE t ENABLE ROW LEVEL SECURITY"

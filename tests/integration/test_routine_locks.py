@@ -66,6 +66,19 @@ async def test_a_handler_catches_a_deadlock_and_the_other_transaction_goes_on(nu
         assert (await caught.result(), await b("COMMIT", "SELECT n FROM t ORDER BY id")) == (["40P01"], [5, 6])
 
 
+@pytest.mark.parametrize("work", ["UPDATE t SET n = 0", "PERFORM pg_sleep(60)"])
+async def test_only_a_handler_that_names_it_catches_a_cancellation(nursery, autojump_clock, work):
+    catching = function(f"{work}; EXCEPTION WHEN query_canceled THEN PERFORM pg_sleep(0.2); RETURN SQLSTATE;")
+    signal = "SELECT pg_{}_backend(pid) FROM pg_stat_activity WHERE query = 'SELECT f()'"
+    async with users(nursery, *TABLE, catching, function(attempt(work, "others"), "g")) as (_, (a, b, c)):
+        await a(*HOLD)
+        assert await b("SET statement_timeout = 100", "SELECT f()") == ["57014"]
+        assert await b("SELECT g()") == "57014"
+        for how, answer in ("cancel", ["57014"]), ("terminate", "57014"):
+            waiting = await b.waits("RESET statement_timeout", "SELECT f()")
+            assert (await c(signal.format(how)), await waiting.result()) == ([True], answer)
+
+
 async def test_a_block_that_fails_gives_up_its_locks_but_not_earlier_ones(nursery, autojump_clock):
     locking = "LOCK t; UPDATE t SET n = 0; PERFORM FROM t FOR UPDATE; PERFORM pg_advisory_xact_lock(2); RAISE 'stop'"
     body = (

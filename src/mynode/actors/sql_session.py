@@ -24,7 +24,7 @@ from mynode.actors.protocol import FrontMessage, RunAlone, SessionBack
 from mynode.base.errors import InvariantViolation, MyNodeError, NoQuorumError, QueryCanceledError, ShuttingDownError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
-from mynode.base.pausing import Errand, Pause, paced
+from mynode.base.pausing import Errand, GoOn, Pause, paced
 from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -130,6 +130,7 @@ class _Statement:
         finally:
             services.alarms.clear(self._interruption.request)
             self._interruption.stop_waiting = None
+            opened.session.data.backend.is_terminated = False
             steps.close()
             opened.end(trio.current_time(), self._final)
             if request.is_bulk and self._final is not None and self._final.completion is not None:
@@ -158,6 +159,18 @@ class _Statement:
     def _set_deadline(self) -> None:
         if self._interruption.reason is None:
             self._services.alarms.set(self._interruption.request, min(self._deadline, self._open.view_deadline))
+
+    def _go_on(self) -> bool:
+        """See `GoOn`. As in PostgreSQL, `statement_timeout` strikes only once. The client's own deadline stays."""
+        interruption, backend = self._interruption, self._open.session.data.backend
+        is_timeout = self._limit_ms < self._request.timeout_ms and self._deadline < self._open.view_deadline
+        if interruption.is_final or backend.is_terminated or not (interruption.reason is Reason.CANCEL or is_timeout):
+            return False
+        if interruption.reason is Reason.TIME:
+            self._limit_ms = inf
+        interruption.reason, backend.client.is_cancelled = None, False
+        self._set_deadline()
+        return True
 
     def _took_view(self, view: ReadView) -> ReadView:
         self._open.took_view(trio.current_time())
@@ -212,6 +225,8 @@ class _Statement:
                 return None
             case OpenView(at_least) if (view := access.newest_view).version >= at_least:
                 return self._took_view(view)
+            case GoOn():
+                return self._go_on()
             case OpenFreshView() | Lock() if interruption.reason is not None:
                 pass
             case OpenFreshView():

@@ -131,6 +131,10 @@ class Errand(Frozen):
     """
 
 
+class GoOn(Errand):
+    """Asks to go on after a cancel request or `statement_timeout` that a routine handles. Result: whether it may."""
+
+
 def wait_for(effect: object) -> Any:
     """Yield an effect from any depth of the call stack, as if the generator under `paced` had. Returns its answer.
 

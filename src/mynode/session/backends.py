@@ -157,6 +157,8 @@ class Backend:
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client = ClientState()
+        self.is_terminated = False
+        """From `terminate` until a statement that runs alone has ended."""
         self.session: SessionId = b""
         self.progress: Progress | None = None
         self._reset_callbacks()
@@ -189,7 +191,7 @@ class Backend:
         after the loss of its node, without its transaction, its advisory locks and its channels.
         """
         why, advisory = ShuttingDownError(message), self._data.advisory
-        advisory.is_lost = advisory.since is not None
+        advisory.is_lost, self.is_terminated = advisory.since is not None, True
         self.roll_back()
         if self.listener is not None:
             self.listener.end(why)

@@ -18,6 +18,7 @@ state that it knows.
 
 from __future__ import annotations
 
+from collections import deque
 from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import Context
@@ -61,6 +62,7 @@ from mynode.session.settings import (
     FOLLOWERS_AS_STANDBYS,
     IN_HOT_STANDBY,
     ISOLATION,
+    LEVELS,
     NO_ROLE,
     READ_ONLY,
     ROLE,
@@ -87,6 +89,7 @@ from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
+from mynode.sql.syntax.ast import FetchFrom
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks, NodeLocks
 from mynode.transactions.large_commits import take_index
@@ -155,7 +158,7 @@ class SessionRegistry:
 
     def has_temporary(self, schema: str) -> bool:
         """Whether this is the schema of a session's temporary tables."""
-        return any(data.temporary == schema for data in self._all)
+        return any(data.temporary == schema or schema in data.discarded for data in self._all)
 
     def has_room(self, data: SessionData, state: SessionState) -> bool:
         """Whether a session can have this state: the prepared statements of all sessions together must stay below the
@@ -177,6 +180,7 @@ class SessionData:
         last_numbers: what `currval` and `lastval` return, see `relation.counters.Numbers`. Another node does not know
             them.
         temporary: the schema of its temporary tables, once it has created one; see `relation.names`.
+        discarded: the schemas that DISCARD TEMP has abandoned in the open transaction.
         needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
         number: its process id, which is unique in the cluster.
         backend: the session as others see it, with its current statement.
@@ -198,6 +202,7 @@ class SessionData:
         "backend",
         "block",
         "cursors",
+        "discarded",
         "for_short",
         "last_numbers",
         "locks",
@@ -238,6 +243,7 @@ class SessionData:
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
         self.temporary: str | None = None
+        self.discarded: list[str] = []
         self.for_short = short_settings(self, is_copy=False)
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
@@ -341,8 +347,10 @@ class SessionData:
         """See `SessionSettings.current_keys`."""
         return self.cursors.find(name).current_keys()
 
-    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
-        """Take over a cursor that a function has opened. Raises `DuplicateCursorError`."""
+    def adopt_cursor(
+        self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]], position: int
+    ) -> None:
+        """See `SessionSettings.adopt_cursor`. Raises `DuplicateCursorError`."""
         if self.block is None:
             return
         self.cursors.check_free(name)
@@ -353,13 +361,28 @@ class SessionData:
 
         cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), Memory())
         cursor.keep_all()
+        cursor.scrolls = True
+        deque(cursor.fetch(FetchFrom.START, position), 0)
         self.cursors.add(name, cursor)
 
     def discard_temporary(self) -> None:
-        """Abandon the temporary tables. The sweeper drops them soon."""
+        """Abandon the temporary tables. The sweeper drops them soon, but not before the transaction has committed."""
         if self.temporary is not None:
+            self.discarded.append(self.temporary)
             self.temporary = self._variables_of = None
+        if self.block is None:
+            self._leave_discarded()
+
+    def _leave_discarded(self) -> None:
+        if self.discarded:
+            self.discarded.clear()
             self._others.left_temporary()
+
+    def undo_discard(self, kept: int = 0) -> None:
+        """Get back the temporary tables of all but the first so many `discarded`."""
+        if len(self.discarded) > kept:
+            self.temporary, self._variables_of = self.discarded[kept], None
+            del self.discarded[kept:]
 
     @property
     def transaction_status(self) -> TransactionStatus:
@@ -381,10 +404,16 @@ class SessionData:
 
     def mark(self) -> Mark:
         """The point to which `rollback_to` returns; see `marks`."""
-        deferral = None if self.block is None else self.block.deferral.snapshot()
-        binds = 0 if (names := self.backend.client.names) is None else names.binds
+        block, names = self.block, self.backend.client.names
         return Mark(
-            self.state.settings, deferral, self.cursors.opened, self.locks.mark(), binds, len(self.advisory.asked)
+            self.state.settings,
+            None if block is None else block.deferral.snapshot(),
+            self.cursors.opened,
+            self.locks.mark(),
+            0 if names is None else names.binds,
+            len(self.advisory.asked),
+            len(self.discarded),
+            block is not None and block.is_read_only,
         )
 
     def rollback_to(self, mark: Mark, *, keeps_locks: bool = False) -> bool:
@@ -398,6 +427,10 @@ class SessionData:
         if not keeps_locks:
             self.locks.release_to(mark.locks)
         is_changed = self.state.settings is not mark.settings
+        if self.block is not None and self.block.is_read_only and not mark.is_read_only:
+            self.block.end_read_only()
+            is_changed = True
+        self.undo_discard(mark.discarded)
         self.use(mark.settings)
         return is_changed
 
@@ -428,12 +461,14 @@ class SessionData:
             self.cursors.end_transaction()
             if not keeps_locks:
                 self.locks.release_all()
+                self.undo_discard()
         return settings
 
     def commit(self, settings: Settings, cursors: Mapping[str, Cursor]) -> None:
         """Keep the settings of a transaction that was committed, and its cursors WITH HOLD."""
         self.use(settings)
         self.cursors.add_outliving(cursors)
+        self._leave_discarded()
 
     def end_transaction(self, why: MyNodeError) -> None:
         """End the transaction and close all cursors.
@@ -609,6 +644,8 @@ class SessionData:
                 self._set_read_only(value)
             elif self.block is not None:
                 self.block.set_modes(*((value, None) if name == ISOLATION else (None, value == "on")))
+            elif LEVELS.index(value) < LEVELS.index(self.isolation):
+                raise ActiveTransactionError("SET TRANSACTION ISOLATION LEVEL must be called before any query")
             return value
         if name == AUTHORIZATION:
             settings = settings.set(ROLE, NO_ROLE if ROLE in settings.defaults and text else None, local=local)

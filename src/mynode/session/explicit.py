@@ -185,6 +185,7 @@ class ExplicitTransactions:
             reply = yield from self._end(request, block, settings, holding, chains)
         finally:
             self._data.locks.release_all()
+            self._data.undo_discard()
         yield reply
 
     def _finish_work(self, block: TransactionBlock, holding: Mapping[str, Cursor]) -> Steps[None]:

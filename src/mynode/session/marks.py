@@ -26,7 +26,8 @@ class Mark(Struct):
         deferral: the transaction's deferred constraints; None outside a transaction block.
         cursors, locks: see `Cursors.opened` and `HeldLocks.mark`.
         portals: see `ProtocolNames.binds`.
-        advisory: the length of `AdvisoryLocks.asked`.
+        advisory, discarded: the lengths of `AdvisoryLocks.asked` and `SessionData.discarded`.
+        is_read_only: the mode of the transaction block.
     """
 
     settings: Settings
@@ -35,3 +36,5 @@ class Mark(Struct):
     locks: int
     portals: int
     advisory: int
+    discarded: int
+    is_read_only: bool

@@ -368,7 +368,7 @@ class ShortStatements:
 
     def _commit(self, request: StatementRequest, block: TransactionBlock) -> ShortSteps:
         data, coordinator = self._data, block.coordinator
-        if block.deferral.has_notes or data.cursors.by_name:
+        if block.deferral.has_notes or data.cursors.by_name or data.discarded:
             return None
         version = request.floor if coordinator is None else coordinator.transaction.version
         if coordinator is not None and coordinator.transaction.writes:

@@ -155,7 +155,9 @@ class StateControl:
         if control.local and data.block is None:
             read_value(name, text, control.position)
             return _in_vain(request, "SET LOCAL")
-        if name == DATABASE:
+        if name == ISOLATION and data.block is None:  # It would end with this statement.
+            read_value(name, text, control.position)
+        elif name == DATABASE:
             yield from self._enter_database(text)
         else:
             is_guarded = name in (FOR_SUPERUSERS if values is None else GUARDED_SETTINGS)

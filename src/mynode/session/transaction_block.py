@@ -249,6 +249,10 @@ class TransactionBlock:
         del self._savepoints[number:]
         self.end_modes_since(number)
 
+    def end_read_only(self) -> None:
+        """A subtransaction that has set READ ONLY is rolled back."""
+        self._set_read_only(False)
+
     def end_modes_since(self, savepoint: int) -> None:
         """End READ ONLY, if it was set after this savepoint. COMMIT does so for the first one."""
         if savepoint < self._writable_savepoints:

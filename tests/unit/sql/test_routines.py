@@ -7,7 +7,7 @@ import pytest
 from msgspec.structs import replace as changed
 
 from mynode.base.errors import QueryCanceledError
-from mynode.base.pausing import counted_turns, paced
+from mynode.base.pausing import GoOn, counted_turns, paced
 from mynode.relation.catalog import put_object
 from mynode.sql.routines import data_types, trigger_definitions, triggers
 from tests.support.sql_database import SqlDatabase
@@ -185,7 +185,7 @@ def test_system_tables_name_functions_by_the_path_of_each_session(database, sess
 @pytest.mark.parametrize(
     "body", ["LOOP END LOOP", "LOOP BEGIN PERFORM 1 / 0; EXCEPTION WHEN OTHERS THEN END; END LOOP"]
 )
-def test_an_endless_loop_pauses_and_no_handler_catches_its_cancellation(body):
+def test_an_endless_loop_pauses_and_no_handler_catches_a_final_cancellation(body):
     def steps():
         yield SqlDatabase().execute(f"DO 'BEGIN {body}; EXCEPTION WHEN OTHERS OR query_canceled THEN END'")
 
@@ -193,8 +193,9 @@ def test_an_endless_loop_pauses_and_no_handler_catches_its_cancellation(body):
         running = paced(steps())
         for _ in range(30):
             next(running)
+        assert running.throw(QueryCanceledError("cancelled")) == GoOn()
         with pytest.raises(QueryCanceledError):
-            running.throw(QueryCanceledError("cancelled"))
+            running.send(False)
 
 
 def test_a_client_fetches_from_the_cursors_that_a_function_returns(session):

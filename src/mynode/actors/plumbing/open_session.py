@@ -63,18 +63,21 @@ class Interruption:
 
     Attributes:
         reason: of the first request. From then on, every effect fails that is not needed to end the statement.
+        is_final: whether any request was of a kind that no routine may handle.
         stop_waiting: ends the wait of the current effect.
     """
 
-    __slots__ = ("reason", "stop_waiting")
+    __slots__ = ("is_final", "reason", "stop_waiting")
 
     def __init__(self) -> None:
         self.reason: Reason | None = None
+        self.is_final = False
         self.stop_waiting: Callable[[], None] | None = None
 
     def request(self, reason: Reason = Reason.TIME) -> None:
         """End the statement."""
         self.reason = self.reason or reason
+        self.is_final |= reason in (Reason.STOP, Reason.MEMORY)
         if self.stop_waiting is not None:
             self.stop_waiting()
 

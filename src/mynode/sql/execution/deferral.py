@@ -56,19 +56,31 @@ class Deferral:
 
     Attributes:
         is_copying, gathered: whether a COPY runs, and its rows that wait for its end; see `session.copying`.
+        of_copy: like `ExecutionContext.kept`, for what all statements of that COPY share.
         descriptors: the transaction's open large objects. They are here because they, too, must be restored for a
             savepoint and for a statement that runs again. The mapping is replaced, never changed.
 
     Invariant: the schema does not change while there are notes, so their names of tables and constraints stay valid.
     """
 
-    __slots__ = ("_all", "_named", "_notes", "_pending", "_triggers", "descriptors", "gathered", "is_copying")
+    __slots__ = (
+        "_all",
+        "_named",
+        "_notes",
+        "_pending",
+        "_triggers",
+        "descriptors",
+        "gathered",
+        "is_copying",
+        "of_copy",
+    )
 
     def __init__(self) -> None:
         self._notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
         self._all: bool | None = None
         self._named: dict[str, bool] = {}
         self.is_copying = False
+        self.of_copy: dict[object, object] = {}
         self.gathered: Gathered | None = None
         self.descriptors: Mapping[int, Descriptor] = {}
         self._triggers: list[PendingTrigger] = []
@@ -92,7 +104,7 @@ class Deferral:
     def restore(self, other: Deferral) -> None:
         """Go back to the state of a snapshot."""
         self._notes, self._all, self._named = dict(other._notes), other._all, dict(other._named)
-        self._triggers, self._pending = other._triggers, other._pending
+        self._triggers, self._pending, self.of_copy = other._triggers, other._pending, other.of_copy
         self.is_copying, self.gathered, self.descriptors = other.is_copying, other.gathered, other.descriptors
 
     def postpone(self, pending: PendingTrigger) -> None:
@@ -120,7 +132,7 @@ class Deferral:
             self._all, self._named = deferred, {}
             return
         if not names:
-            self.is_copying = deferred
+            self.is_copying, self.of_copy = deferred, {}
         for name in names:
             tables = catalog.with_constraint(name)
             named = [key for table in tables for key in _constraints(table) if key.name == name]

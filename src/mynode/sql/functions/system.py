@@ -103,8 +103,10 @@ class SessionSettings(Protocol):
     def current_keys(self, name: str) -> Row | None:
         """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
 
-    def adopt_cursor(self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]]) -> None:
-        """Let the client fetch these rows until its transaction ends. Raises `DuplicateCursorError`."""
+    def adopt_cursor(
+        self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]], position: int
+    ) -> None:
+        """Let the client fetch these rows from a position on, in its transaction. Raises `DuplicateCursorError`."""
 
     def begin_temporary(self, random: Random) -> None:
         """Give the session a schema for temporary objects."""
@@ -125,6 +127,7 @@ class SystemContext(CatalogContext, Protocol):
     clock: Callable[[], datetime] | None
     kept: dict[object, Any]
     routines: Any
+    deferral: Any
     transaction: Transaction
 
     def catalog(self) -> Catalog:
@@ -163,9 +166,12 @@ def _clock(context: SystemContext) -> datetime:
 
 
 def _statement_time(context: SystemContext) -> datetime:
-    """The time at which the statement first calls this function."""
-    moment: datetime = context.kept.get(_statement_time) or _clock(context)
-    context.kept[_statement_time] = moment
+    """The time at which the client's statement, or one of its routines, first calls this function."""
+    kept, deferral = context.kept if context.routines is None else context.routines.activation.kept, context.deferral
+    if deferral is not None and deferral.is_copying:
+        kept = deferral.of_copy
+    moment: datetime = kept.get(_statement_time) or _clock(context)
+    kept[_statement_time] = moment
     return moment
 
 

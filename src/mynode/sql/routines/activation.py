@@ -56,13 +56,14 @@ class Activation:
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
         effects: counts notices, calls of VOLATILE routines, their writes, and changes of settings.
+        kept: like `ExecutionContext.kept`, for what all its statements share.
         memory: counts the rows that routines hold, and has their temporary file.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
 
     __slots__ = (
         "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing",
-        "cursors", "effects", "frames", "memory", "resumed", "transaction", "trigger_depth",
+        "cursors", "effects", "frames", "kept", "memory", "resumed", "transaction", "trigger_depth",
     )  # fmt: skip
 
     def __init__(self, transaction: Transaction) -> None:
@@ -72,6 +73,7 @@ class Activation:
         self.changing: list[Table] = []
         self.altering: list[Table] = []
         self.allowed: set[tuple[int, str]] = set()
+        self.kept: dict[object, object] = {}
         self.memory = Memory()
         self.effects = self.trigger_depth = 0
         self.resumed: tuple[Instance, Rest] | None = None

@@ -120,6 +120,10 @@ def run_control(
             session.set(name, text, local=local, catalog=context.unrecorded_catalog())
             refresh(context)
             return (), (), [], Completion("SET", -1)
+        case ast.SetTransaction(isolation=None, is_read_only=True, for_session=False, snapshot=None) if session:
+            session.set("transaction_read_only", "on", local=True, catalog=None)
+            refresh(context)
+            return (), (), [], Completion("SET", -1)
         case ast.Show(str() as name) if session is not None:
             return (name,), (TEXT,), [(session.get(name),)], Completion("SHOW", 1)
     if isinstance(statement, ast.TransactionControl):

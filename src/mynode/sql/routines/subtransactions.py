@@ -17,7 +17,7 @@ class Subtransaction:
     """A `with` block whose effects stay, unless `roll_back` is the last call in it.
 
     Args:
-        catches_waits: whether the routine handles `lock_not_available` or `deadlock_detected`.
+        catches_waits: whether the routine handles an error that ends the wait for a lock.
     """
 
     __slots__ = ("_activation", "_begun", "_catches_waits", "_context", "_cursors", "_deferred", "_mark", "_savepoint")

@@ -88,8 +88,8 @@ def is_sqlstate(text: str) -> bool:
 
 
 def ends_waits(condition: str) -> bool:
-    """Whether a handler for it takes `lock_not_available` or `deadlock_detected`."""
-    return matches(condition, "55P03") or matches(condition, "40P01")
+    """Whether a handler for it takes `lock_not_available`, `deadlock_detected` or `query_canceled`."""
+    return any(matches(condition, sqlstate) for sqlstate in ("55P03", "40P01", "57014"))
 
 
 def matches(condition: str, sqlstate: str) -> bool:

@@ -1,13 +1,11 @@
 """The cursors of PL/pgSQL. A cursor keeps all rows in a spool, and lasts until the client's statement ends.
 
-A routine with a `refcursor` in its signature opens cursors for its caller, so the session takes over those still open.
+A cursor is for the caller if it was given a name, or if its routine has a `refcursor` in its signature. The session
+takes over those that are still open.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
-from mynode.base.limits import ROWS_PER_BATCH
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.routines.frames import Result
@@ -51,17 +49,11 @@ class Cursor:
         return max(0, min(end, total) - start if wanted > start else start - max(end, 1))
 
     def hand_over(self, name: str, session: SessionSettings) -> None:
-        """Give the session the rows that were not fetched yet."""
-        result = self.result
-        session.adopt_cursor(
-            name, list(zip(result.names, (each.base for each in result.types), strict=True)), self._remaining()
-        )
-
-    def _remaining(self) -> Iterator[list[Row]]:
-        width = len(self.result.names)
-        while rows := self._spool.portion(self._position, ROWS_PER_BATCH):
-            self._position += len(rows)
-            yield [row[:width] for row in rows]
+        """Give the session the rows and the position."""
+        result, width = self.result, len(self.result.names)
+        columns = list(zip(result.names, (each.base for each in result.types), strict=True))
+        rows = ([row[:width] for row in batch] for batch in self._spool.batches())
+        session.adopt_cursor(name, columns, rows, self._position)
 
     @property
     def current_keys(self) -> Row | None:

@@ -13,8 +13,8 @@ from dataclasses import replace
 from itertools import count
 from typing import Any, Final, TypeAlias
 
-from mynode.base.errors import ErrorSubject, MyNodeError
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError
+from mynode.base.pausing import GoOn, pause_if_due, wait_for, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
     DatatypeMismatchError,
@@ -179,14 +179,16 @@ class Interpreter:
     def _guarded(self, node: nodes.Block) -> _Jump:
         """A block with EXCEPTION."""
         context = self._frame.context
+        if context.attempt and any(matches(name, "57014") for each in node.handlers for name in each.conditions):
+            context.must_stay_undoable()
         with Subtransaction(context, catches_waits=node.catches_waits) as subtransaction:
             try:
                 return self._without_end(node.body)
-            except SqlError as error:
-                if not error.is_due_to_data:
+            except (SqlError, QueryCanceledError) as error:
+                if not (isinstance(error, SqlError) and error.is_due_to_data):
                     context.must_stay_undoable()  # The error may be due to what an attempt lacks.
                 handler = _handler_for(error, node.handlers)
-                if handler is None:
+                if handler is None or (isinstance(error, QueryCanceledError) and not wait_for(GoOn())):
                     raise
                 error.context, error.position = error.context or self._frame.activation.stack(), None
                 caught = error.with_traceback(None)
@@ -552,7 +554,7 @@ class Interpreter:
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
         cursor = cursors[name] = self._cursor_for(node.query)
-        cursor.is_for_caller = REFCURSOR.oid in self._routine.types
+        cursor.is_for_caller = REFCURSOR.oid in self._routine.types or not name.startswith("<unnamed portal ")
         frame.values[node.cursor] = name
         return name
 
@@ -584,7 +586,7 @@ class Interpreter:
 def _handler_for(error: MyNodeError, handlers: Sequence[nodes.Handler]) -> nodes.Handler | None:
     """The handler that takes an error. Errors from other transactions are for the session, unless they end a wait."""
     is_final = error.deterministic and not isinstance(error, SerializationFailureError)
-    if not (is_final or isinstance(error, (LockNotAvailableError, DeadlockError))):
+    if not (is_final or isinstance(error, (LockNotAvailableError, DeadlockError, QueryCanceledError))):
         return None
     fitting = (each for each in handlers if any(matches(condition, error.sqlstate) for condition in each.conditions))
     return next(fitting, None)
