@@ -136,7 +136,7 @@ def definitions_in(record: Record) -> Iterator[Definition]:
         yield from (Definition(record, policy, query.query) for policy, query in record.held_queries())
     elif isinstance(record, Routine):
         yield from (Definition(record, each, each.default) for each in record.parameters if each.default)
-        yield from (Definition(record, None, text) for text in (record.bound_body,) if text)
+        yield from (Definition(record, None, text) for text in (record.definition,) if text)
     if isinstance(record, (Table, View)):
         yield from (Definition(record, each, each.condition) for each in record.triggers if each.condition)
 
@@ -212,7 +212,8 @@ def with_definitions[Changed: Record](record: Changed, change: Change) -> Change
 
     def routine(old: Routine) -> Routine:
         parameters = tuple(replace(each, default=text(old, each, each.default)) for each in old.parameters)
-        return replace(old, parameters=parameters, bound_body=text(old, None, old.bound_body))
+        body = text(old, None, old.definition)
+        return replace(old, parameters=parameters, bound_body=body if body and is_bound(body) else None)
 
     def schema(old: Schema) -> Schema:
         return replace(old, types=tuple(map(type_, old.types)))

@@ -84,9 +84,10 @@ class Routine(Frozen):
         language: `sql` or `plpgsql`; `internal` if it has no code of its own.
         body: for a cast, where it applies, as in `pg_cast`.
         function: the id or the built-in name of what an operator or a cast calls; None for a cast through text.
-        casts: for a body after RETURN or BEGIN ATOMIC, the `function` of each cast that existed at its creation. It
-            uses no other user-defined casts. Naming functions lets a cast be dropped and created again.
-        bound_body: the definition of a body after RETURN or BEGIN ATOMIC. Then `body` is empty.
+        casts: marks a `body` that an older release has read after RETURN or BEGIN ATOMIC. It uses only the
+            user-defined casts that have one of these as their `function`.
+        bound_body: the definition of a body after RETURN or BEGIN ATOMIC. Then `body` is empty, unless it is an older
+            one that could not be converted.
         volatility: i for IMMUTABLE, s for STABLE, v for VOLATILE. Only a volatile routine can write.
         is_definer: it runs with the privileges of its owner (SECURITY DEFINER).
         settings: the names and values of the settings that hold while it runs.
@@ -122,6 +123,16 @@ class Routine(Frozen):
     def oid(self) -> int:
         """Its number in `pg_proc`, `pg_operator` or `pg_cast`."""
         return FIRST_OID + self.id
+
+    @property
+    def code(self) -> str:
+        """The text or the document that it runs."""
+        return self.body or self.bound_body or ""
+
+    @property
+    def definition(self) -> str | None:
+        """The document or the older text of a body after RETURN or BEGIN ATOMIC."""
+        return self.bound_body or (None if self.casts is None else self.body or ";")
 
     @property
     def is_called(self) -> bool:

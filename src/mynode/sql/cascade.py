@@ -200,6 +200,8 @@ def _object(record: object, found: object, catalog: Catalog) -> str:
             return routines.routine_named(found, catalog)
         case Table():
             return f"{found.kind} {shown(found.key)}"
+        case Index(name=name, is_constraint=True):
+            return f"constraint {name} on {_object(record, record, catalog)}"
         case UserType(name) | Index(name=name):
             home = record.name if isinstance(record, Schema) else getattr(record, "schema", "")
             return f"{'type' if isinstance(found, UserType) else 'index'} {shown(relation_key(home, name))}"

@@ -6,6 +6,7 @@ from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
+from mynode.relation.definitions import is_bound
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
@@ -33,6 +34,7 @@ class ParsedStatement(Frozen):
         general: the statement with parameters instead of literals. If given, `ast` is its tree.
         locks_rows: whether it has FOR UPDATE or the like. A long write is not searched for that.
         is_converted: see `mynode.upgrade.definitions.converting_first`, which has run.
+        is_bound: it is a part of a stored body, whose document is `text`.
     """
 
     text: str
@@ -42,6 +44,7 @@ class ParsedStatement(Frozen):
     general: General | None = None
     locks_rows: bool = False
     is_converted: bool = False
+    is_bound: bool = False
 
 
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:
@@ -56,7 +59,7 @@ def _locks_rows(text: str, tree: ast.Statement) -> bool:
     """Whether running the statement involves FOR UPDATE or the like."""
     if isinstance(tree, ast.Explain) and not tree.options.analyze:
         return False
-    return (len(text) > LONG_BYTES or "for" in text.lower()) and any(
+    return (len(text) > LONG_BYTES or "for" in text.lower() or is_bound(text)) and any(
         isinstance(node, ast.Locking) for node in ast.walk(tree)
     )
 

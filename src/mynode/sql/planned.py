@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from contextlib import suppress
+from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import cache, partial
 from typing import Final, NamedTuple, TypeAlias, get_args
@@ -23,7 +23,7 @@ from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
-from mynode.sql.binding.bound_trees import loaded
+from mynode.sql.binding.bound_trees import binding, loaded
 from mynode.sql.binding.late import (
     CALLED,
     collations,
@@ -163,7 +163,8 @@ def plan_statement(
         tables = TableNames(catalog)
         tables.may_name_ctid = mentions_ctid(parsed.text)
         planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
-        bound = older_definitions.converting_first(parsed) if must_convert else planner.statement(parsed.ast)
+        with binding(parsed.text) if parsed.is_bound else nullcontext():
+            bound = older_definitions.converting_first(parsed) if must_convert else planner.statement(parsed.ast)
         inlined, gone = tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
             bound = change_top(bound, planner.uses.with_plans)
@@ -184,7 +185,7 @@ def plan_statement(
                 whole = candidate(copies_all=True)
                 chosen = chosen if with_queries.sharing_pays(chosen.node, whole.node) else whole
         tables, bound, inlined, gone, knowledge, node, _ = chosen
-        text = " ".join((parsed.text, *(routine.body for routine in inlined)))  # for a quick look at its words
+        text = " ".join((parsed.text, *(routine.code for routine in inlined)))  # for a quick look at its words
         new_builder = partial(
             Builder,
             [rows_in(catalog, table) for table in tables.used.values()],

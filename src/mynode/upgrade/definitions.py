@@ -35,23 +35,28 @@ from mynode.relation.definitions import (
 from mynode.relation.dependencies import dependent_of
 from mynode.relation.names import PUBLIC, is_temporary, name_of, qualified, schema_of
 from mynode.relation.roles import EVERYBODY
+from mynode.relation.routines import Routine
 from mynode.relation.schema import Table, View, ViewUse
 from mynode.sql import cascade, plan
-from mynode.sql.binding.bound_trees import binding
+from mynode.sql.binding.bound_trees import binding, written_text
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, shown, use_types
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.session_context import in_session, session_context
+from mynode.sql.binding.session_context import as_stored, in_session, session_context
 from mynode.sql.engine import nested
 from mynode.sql.execution.context import Execution, ExecutionContext, without_rows
-from mynode.sql.parsed import ParsedStatement
+from mynode.sql.functions.registry import is_aggregate
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
+from mynode.sql.parsed import ParsedStatement, parsed_from
 from mynode.sql.plan.result import Completion
 from mynode.sql.planning.definitions import binder_of, in_place, is_in_utc, table_of
+from mynode.sql.routines.bound_bodies import defined_body, sql_in
 from mynode.sql.schema.defining import defined
 from mynode.sql.schema.open_constants import closed
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import parse_stored_expression, parse_stored_query
+from mynode.sql.syntax.parser import parse, parse_stored_expression, parse_stored_query
 from mynode.sql.syntax.references import named_tables
+from mynode.sql.syntax.tokens import split_statements
 from mynode.upgrade.tasks import Task
 from mynode.values.time_zones import zone_named
 
@@ -123,6 +128,8 @@ def _converted(definition: Definition, catalog: Catalog) -> str:
     schemas = (getattr(owner, "schema", PUBLIC), PUBLIC, *(name for name in catalog.schemas if not is_temporary(name)))
     use_types(catalog)
     try:
+        if isinstance(owner, Routine) and definition.part is None:
+            return _converted_body(owner, catalog)
         with in_session((_default_zone(catalog), of_intervals, styles, tuple(dict.fromkeys(schemas)))):
             bind, table = binder_of(definition, catalog), table_of(definition)
             with in_place(definition), binding(definition.text, in_utc=is_in_utc(definition)):
@@ -134,6 +141,29 @@ def _converted(definition: Definition, catalog: Catalog) -> str:
         relations = (catalog.relation(use.table) for use in (query.uses if query else ()))
         uses = tuple(Use(each.oid, READ) for each in relations if each is not None and each.oid)
         return Document(uses, (), msgspec.Raw(msgspec.json.encode(definition.text)), failure=error.message).encoded()
+
+
+def _converted_body(routine: Routine, catalog: Catalog) -> str:
+    """It was looked up at each call, with the search path that the routine has as a setting."""
+
+    def visible(node: object) -> object:
+        if not isinstance(node, ast.FunctionCall) or node.schema or node.has_keywords:
+            return node
+        return replace(node, is_built_in=is_aggregate(node.name) or node.name in WINDOW_FUNCTIONS)
+
+    body = [sql_in(routine, text) for text in split_statements(routine.body)]
+    for sql in body:
+        sql.parsed = parsed_from(sql.text, ast.rebuilt(parse(sql.text, is_stored=True), visible))
+    written = dict(routine.settings).get("search_path", (PUBLIC,))
+    path = tuple(each for each in written if each in catalog.schemas and not is_temporary(each))
+    casts = routine.casts or ()
+    known = (each for each in catalog.routines.values() if each.kind != "cast" or each.function in casts)
+    _, of_intervals, styles, _ = session_context()
+    with (
+        in_session((_default_zone(catalog), of_intervals, styles, path)),
+        as_stored(frozenset(Use(each.oid) for each in known), is_older=True),
+    ):
+        return defined_body(routine, body, catalog)
 
 
 def _default_zone(catalog: Catalog) -> tzinfo:
@@ -160,6 +190,8 @@ def _converted_record[Converted: Record](record: Converted, context: ExecutionCo
 def _without_translations(record: Any) -> Any:
     if isinstance(record, (Table, View)):
         record = replace(record, triggers=tuple(replace(each, condition_columns=()) for each in record.triggers))
+    if isinstance(record, Routine) and record.bound_body and written_text(record.bound_body) is None:
+        return replace(record, body="", casts=None)
     if isinstance(record, View):
         return replace(record, uses=())
     return record.with_queries(_without_translations) if isinstance(record, Table) else record

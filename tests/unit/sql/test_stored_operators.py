@@ -114,7 +114,7 @@ def test_only_a_quoted_body_uses_a_later_cast(run, body, label):
     create = f"CREATE OR REPLACE FUNCTION f(x guest.e) RETURNS TEXT {body}"
     run(create, f"CREATE POLICY p ON t USING (f(e) = '{label}'); SET ROLE guest", OWN_CAST)
     assert run("SELECT f(e) FROM t") == [(label,)]
-    assert run("RESET ROLE", create, "DROP CAST (guest.e AS TEXT)", OWN_CAST, "SELECT f(e) FROM t") == [("x",)]
+    assert run("RESET ROLE", create, "SELECT f(e) FROM t") == [("x",)]
 
 
 def test_a_later_cast_applies_in_the_defaults_and_views_that_a_body_uses(run):

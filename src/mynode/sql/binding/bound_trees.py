@@ -46,6 +46,10 @@ from mynode.values.text import format_text
 from mynode.values.types import SqlType
 
 
+class MissingObjectError(UndefinedObjectError):
+    """A definition is read in a catalog that lacks one of its objects, as that of an index's functions does."""
+
+
 class Link(Frozen):
     """Stands for something that `loaded` looks up about an object or a member."""
 
@@ -176,6 +180,15 @@ def loaded(text: str, owner: Table | View | None = None) -> Any:
     return decoded(document, lambda node: named(node, owner))
 
 
+def without_names(text: str) -> Any:
+    """The tree of a document in no catalog, with empty texts for its links. It shows only its kinds of nodes."""
+
+    def blank(node: object) -> object:
+        return node.values if isinstance(node, Entries) else "" if isinstance(node, (Link, Spelled, Open)) else node
+
+    return decoded(document_of(text), blank)
+
+
 def written_text(text: str) -> str | None:
     """The SQL of an older definition that is not converted, or could not be."""
     if not is_bound(text):
@@ -220,7 +233,7 @@ def _found(use: Use, owner: Table | View | None) -> tuple[str, Any]:
     if found is None or in_table is not None:
         added = next((each for each in current_additions().all() if each.id == use.oid), None)
         if added is None and in_table is None:
-            raise UndefinedObjectError(f"a definition uses the object with OID {use.oid}, which no longer exists")
+            raise MissingObjectError(f"a definition uses the object with OID {use.oid}, which no longer exists")
         return (added.schema, added) if added else (found[0].name if found else "", in_table)
     record, each = found
     if not isinstance(record, (Schema, Routine)):
@@ -228,14 +241,13 @@ def _found(use: Use, owner: Table | View | None) -> tuple[str, Any]:
     return record.name if isinstance(record, Schema) else record.schema, each
 
 
-def _looked_up(use: Use, what: str, schema: str, found: Any) -> object:
+def _looked_up(use: Use, what: str, schema: str, found: Any) -> Any:
     if what in ("schema", "id", "array oid as text"):
         return schema if what == "schema" else found.id if what == "id" else str(found.array_oid)
     if what in ("full name", "array name"):
-        name = found.primary_key.name if use.member == KEY else found.name
-        return f"{quoted(schema)}.{quoted(name)}{'[]' * (what == 'array name')}"
+        return f"{quoted(schema)}.{quoted(_looked_up(use, 'name', schema, found))}{'[]' * (what == 'array name')}"
     if use.member < 0:
-        return found.name
+        return found.primary_key.name if use.member == KEY else found.name
     if isinstance(found, Table):
         names = {column.slot: column.name for column in found.columns}
     else:

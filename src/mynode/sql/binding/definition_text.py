@@ -472,10 +472,12 @@ class ExpressionPrinter:
     def _subscript(self, node: ast.Subscript) -> str:
         array = self.piece(node.array).text
         text = array if isinstance(node.array, (ast.ColumnReference, ast.Field)) else f"({array})"
-        for part in node.parts:
-            low, high = ("" if bound is None else self.piece(bound).text for bound in (part.low, part.high))
-            text += f"[{low}:{high}]" if part.is_slice else f"[{low}]"
-        return text
+        return text + "".join(map(self.brackets, node.parts))
+
+    def brackets(self, part: ast.ArrayPart) -> str:
+        """One subscript."""
+        low, high = ("" if bound is None else self.piece(bound).text for bound in (part.low, part.high))
+        return f"[{low}:{high}]" if part.is_slice else f"[{low}]"
 
     def _subquery(
         self, node: ast.ScalarSubquery | ast.Exists | ast.InSubquery | ast.QuantifiedComparison | ast.ArrayQuery

@@ -8,7 +8,7 @@ The syntax tree has the spelling, but no types. Storing and printing a definitio
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from copy import copy
@@ -80,6 +80,20 @@ class Notes:
         self._sources[id(reference)] = source
         self._kept.append(reference)
 
+    def add_version(self, target: ast.NamedTable, source: Source) -> None:
+        """Note the old, the new or the excluded row of the table that a statement changes."""
+        self._meanings.setdefault(id(target), []).append(source)
+        self._kept.append(target)
+
+    def versions(self, target: ast.NamedTable) -> Sequence[Source]:
+        """See `add_version`."""
+        found: Sequence[Source] = self._meanings.get(id(target), ())
+        return found
+
+    def width(self, source: ast.Query) -> int:
+        """The number of columns of the query of an INSERT."""
+        return int(self._meanings[id(source)])
+
     def add_result(self, node: ast.FunctionCall, call: Expression) -> None:
         """Note the call of a function that may return rows. Then the node does not stand for the call as a value."""
         self._results[id(node)] = call
@@ -90,7 +104,7 @@ class Notes:
         return self._results.get(self._key(node))
 
     def add_meaning(self, node: object, meaning: object) -> None:
-        """Note what `relation`, `spelling` or `outputs` return for a node."""
+        """Note what `relation`, `spelling`, `width` or `outputs` return for a node."""
         self._meanings[id(node)] = meaning
         self._kept.append(node)
 
@@ -143,8 +157,8 @@ class Notes:
         """The table, view, sequence or system table that a name means; None for a query of WITH."""
         return self._meanings.get(self._key(name))
 
-    def spelling(self, node: object) -> ast.FunctionCall | None:
-        """The call that a name stands for, as `user` and `table.function` do."""
+    def spelling(self, node: object) -> ast.Expression | None:
+        """What a name stands for that is no column: a parameter, or a call as in `table.function`."""
         return self._meanings.get(self._key(node)) if isinstance(node, ast.ColumnReference) else None
 
     def outputs(self, item: ast.SelectItem) -> list[tuple[str, Expression]] | None:

@@ -173,7 +173,7 @@ def _is_same(old: Object, now: Object) -> bool:
     if isinstance(old, View) and isinstance(now, View):
         return (old.owner, old.query, old.options) == (now.owner, now.query, now.options)
     if isinstance(old, Routine) and isinstance(now, Routine) and old.is_definer:
-        return now.is_definer and (old.owner, old.body, old.settings) == (now.owner, now.body, now.settings)
+        return now.is_definer and (old.owner, old.code, old.settings) == (now.owner, now.code, now.settings)
     return not (isinstance(old, Table) and isinstance(now, Table)) or old.oid == now.oid
 
 

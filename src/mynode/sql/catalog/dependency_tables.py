@@ -74,6 +74,8 @@ def _referenced(use: Use, objects: CatalogObjects) -> tuple[int, int, int] | Non
             return TYPE_OID, use.oid, 0
         case Table(primary_key=PrimaryKey(name)) as table if use.member == KEY:
             return CONSTRAINT_OID, objects.constraint_oid(table, name), 0
+        case Index(name=name, is_constraint=True) if found and isinstance(found[0], Table):
+            return CONSTRAINT_OID, objects.constraint_oid(found[0], name), 0
         case Table() | View() as relation if use.member >= 0:
             slots = relation.row_type.slots
             return CLASS_OID, use.oid, slots.index(use.member) + 1 if use.member in slots else 0

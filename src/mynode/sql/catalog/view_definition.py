@@ -17,7 +17,7 @@ from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import replace
 from itertools import chain, count, repeat
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
@@ -176,7 +176,7 @@ class QueryPrinter(ExpressionPrinter):
             text += item
         return text
 
-    def _with(self, tables: Sequence[ast.CommonTable]) -> str:
+    def _with(self, tables: Sequence[Any]) -> str:
         if not tables:
             return ""
         self.indent += _INDENT
@@ -324,13 +324,15 @@ class QueryPrinter(ExpressionPrinter):
                     self._name_sources([table], {*compared, *(each.name for each in later)})
             elif (source := self.notes.source(reference)) is not None:
                 relation = self.notes.relation(reference.table) if isinstance(reference, ast.NamedTable) else None
-                alias = _unused(
-                    relation.name if relation and not _has_alias(reference) else source.name, self._in_sight
-                )
+                alias = self.unused(relation.name if relation and not _has_alias(reference) else source.name)
                 self._aliases[id(reference)] = alias
                 self._in_sight |= {alias}
                 names = self._names[id(reference)] = self._column_names(reference, source, compared)
                 self._columns |= {column: (alias, name) for column, name in names.items()}
+
+    def unused(self, name: str) -> str:
+        """A name for a table that hides no other one."""
+        return _unused(name, self._in_sight)
 
     def _column_names(self, reference: ast.TableReference, source: Source, compared: Set[str]) -> dict[PlanColumn, str]:
         """A different name for each column that a source has today, in their order.

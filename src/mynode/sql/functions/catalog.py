@@ -411,11 +411,8 @@ CATALOG: Final = (
     Function("shobj_description", (OID, TEXT), TEXT, _nothing, nullable=True),
     _asking("acldefault", (CHAR_BYTE, OID), TEXT_ARRAY, _default_access),
     _asking("pg_get_userbyid", (OID,), NAME, _role_name),
-    *(
-        Function(f"pg_get_{what}", (OID, *more), TEXT, _nothing, nullable=True)
-        for what in ("ruledef", "function_sqlbody")
-        for more in ((), (BOOLEAN,))
-    ),
+    *(Function("pg_get_ruledef", (OID, *more), TEXT, _nothing, nullable=True) for more in ((), (BOOLEAN,))),
+    _asking("pg_get_function_sqlbody", (OID,), TEXT, _about_function("function_sqlbody")),
     *(
         Function(f"pg_get_{what}", (OID,), TEXT, _nothing, nullable=True)
         for what in ("statisticsobjdef", "statisticsobjdef_columns")

@@ -35,6 +35,7 @@ from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import with_attribute_rules
 from mynode.sql.binding.late import policies, routines, writable_views
 from mynode.sql.binding.names import TableNames, current_catalog, find_column
+from mynode.sql.binding.notes import note_meaning
 from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -123,11 +124,11 @@ class ChangePlanner:
     def _target(self, statement: ast.Change) -> Target:
         view = self._tables.view(statement.table.table)
         table = view.as_table if view else self._tables.find_stored(statement.table.table)
-        if view is not None:
+        if view is not None and not self._tables.only_defines:  # A stored body can be older than the view's triggers.
             return writable_views.target_of(view, statement, self._tables, self._ids)
         if table.query is not None:
             raise WrongObjectTypeError(f'cannot change materialized view "{table.name}"')
-        return Target(table, statement.table, self._tables)
+        return Target(table, statement.table, self._tables, view)
 
     def _guards(self, statement: ast.Insert | ast.Update, target: Target, *, reads: bool) -> tuple[plan.Guard, ...]:
         """`reads`: the new rows must also pass the policies for SELECT."""
@@ -193,6 +194,7 @@ class ChangePlanner:
         if isinstance(source, (ast.Query, ast.ConstantRows)):
             source_plan, found = self._source_of_insert(source, [table.columns[target] for target in targets])
             _check_width(len(source_plan.columns), targets, statement)
+            note_meaning(source, len(source_plan.columns))
             given: dict[int, Expression] = {
                 target: self._assigned_column(table.columns[target], value, source.position)
                 for target, value in zip(targets, found, strict=False)
@@ -305,16 +307,16 @@ class ChangePlanner:
 
     def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
         table, name = target.for_updates, target.name
-        names = conflicts.arbiters(table, clause)
+        is_stored = self._tables.only_defines
+        names = conflicts.bind_keys(table, clause, self._ids) if is_stored else conflicts.arbiters(table, clause)
         self._tables.intend(ROW_EXCLUSIVE, table)
         for ordinal in conflicts.columns_of_arbiters(table, names) if clause.columns or clause.constraint else ():
             target.read_stored(ordinal)
         if clause.update is None:
             return plan.OnConflict(names, None, clause)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
-        (own, computed), (proposed, more) = target.source(present), target.source(excluded)
-        old = Source(name, own.columns, qualified=own.qualified, reads=own.reads)
-        new = Source("excluded", proposed.columns, reads=proposed.reads)
+        (old, computed), (new, more) = target.source(present), target.source(excluded, name="excluded")
+        old, new = replace(old, oid=0), replace(new, oid=0)
         scope = side_by_side(Scope((old,)), Scope((new,)), clause.update.position)
         binder = self._queries.binder(scope, "ON CONFLICT DO UPDATE")
         new_values = self._assignments(table, clause.update.assignments, binder, list(map(ColumnValue, present)))

@@ -77,6 +77,16 @@ def columns_of_arbiters(table: Table, names: Container[str]) -> set[int]:
     return {*(key.columns if key and key.name in names else ()), *(at for at, each in enumerate(row) if each in used)}
 
 
+def bind_keys(table: Table, clause: ast.OnConflict, ids: ColumnIds) -> tuple[str, ...]:
+    """Like `arbiters`, for a stored body, which finds its indexes when it runs: a dump creates them after it."""
+    row = ids.of_table(table, table.name)
+    for column in clause.columns:
+        _value(table, column, row)
+    if clause.where is not None:
+        bind_index_condition(clause.where.expression, table, row)
+    return () if clause.constraint is None else arbiters(table, clause)
+
+
 def _key(value: Expression) -> Expression:
     return as_column(value) or spellings.normalized(_plain(value))
 

@@ -38,8 +38,11 @@ def binder_of(definition: Definition, catalog: Catalog) -> Callable[[Any], objec
     if definition.query is not None:
         return QueryPlanner(TableNames(catalog, only_defines=True), ParameterTypes({}), ids).query
     if isinstance(owner, Routine):
-        assert isinstance(part, Parameter)
-        return partial(routines.bind_default, part, catalog)
+        return (
+            partial(routines.bind_default, part, catalog)
+            if isinstance(part, Parameter)
+            else partial(routines.bind_body, owner, catalog)
+        )
     if isinstance(owner, UserType) and part is not None:
         return lambda tree: check_condition(domain_scope(owner, ids), tree, ids)
     if isinstance(owner, UserType):

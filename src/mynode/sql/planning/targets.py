@@ -8,18 +8,23 @@ from dataclasses import replace
 from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
-from mynode.relation.schema import NO_ID, Table
+from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.notes import current_notes, note_meaning
 from mynode.sql.binding.scope import Reads, Source
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.planning.from_clause import as_named
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
 
 
 class Target:
     """A table that the statement names itself. `sql.writable_views` has the subclass for a table behind views.
+
+    Args:
+        relation: the view that the statement names, if it does.
 
     Attributes:
         table: for a view with INSTEAD OF triggers, a table without an id stands in.
@@ -31,14 +36,22 @@ class Target:
 
     is_view = False
 
-    def __init__(self, table: Table, named: ast.NamedTable, tables: TableNames) -> None:
+    def __init__(self, table: Table, named: ast.NamedTable, tables: TableNames, relation: View | None = None) -> None:
         self.table = self.with_defaults = self.for_updates = table
         self.tables = tables
         self.is_read = self.assumes_reads = False
-        self._named = table
+        self._named = relation.as_table if relation else table
         self.table_name = named.table
         self.name = named.alias or named.table.name
+        self._reference, self._relation = named, relation or table
         self._qualified = None if named.alias else qualified(table.schema, table.name)
+        note_meaning(named.table, self._relation)
+
+    def _as_named(self, source: Source, name: str | None) -> Source:
+        source = as_named(replace(source, name=name or self.name, rows_of=self._relation), self._reference)
+        if (notes := current_notes()) is not None:
+            notes.add_version(self._reference, source)
+        return replace(source, qualified=None) if name else source
 
     def translated(self, statement: ast.Change, queries: QueryPlanner) -> ast.Change:
         """The statement with the table's names for the columns that it assigns to."""
@@ -86,12 +99,17 @@ class Target:
         return Reads({each.id: column.slot for each, column in zip(row, self._named.columns, strict=True)}, self.read)
 
     def source(
-        self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
+        self,
+        row: tuple[PlanColumn, ...],
+        key: PlanColumn | None = None,
+        *,
+        is_new: bool = False,
+        name: str | None = None,
     ) -> tuple[Source, list[Pending]]:
         """What expressions see of a row of the table, and the sub-queries that compute some of these columns."""
         oid, marker = self.table.id and self.table.oid, key if self.table.partitioning else None
         source = Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker, is_new=is_new)
-        return replace(source, reads=self._reads(row)), []
+        return self._as_named(replace(source, reads=self._reads(row)), name), []
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         """Those of the scanned rows that the statement can change, and what expressions see of them."""

@@ -22,6 +22,7 @@ from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.types import facts_of
 from mynode.sql.routines import texts
+from mynode.sql.routines.body_text import body_text
 from mynode.sql.routines.built_ins import is_visible
 from mynode.sql.routines.data_types import PSEUDO_TYPES, referenced_type, type_text, user_type
 from mynode.sql.routines.definitions import find_routine
@@ -88,6 +89,7 @@ def _routines(objects: CatalogObjects) -> Iterator[Row]:
             tuple(each.name for each in parameters) if any(each.name for each in parameters) else None,
             ", ".join(defaults) or None,
             routine.body,
+            None if routine.body else routine.bound_body,
             tuple(f"{name}={as_text(name, values)}" for name, values in routine.settings) or None,
             access_list(routine, objects),
         )
@@ -261,7 +263,7 @@ FILLINGS: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_proc": Filling(
         "oid proname pronamespace proowner prolang procost prorows provariadic prokind prosecdef proleakproof "
         "proisstrict proretset provolatile proparallel pronargs pronargdefaults prorettype proargtypes proallargtypes "
-        "proargmodes proargnames proargdefaults prosrc proconfig proacl",
+        "proargmodes proargnames proargdefaults prosrc prosqlbody proconfig proacl",
         _routines,
     ),
     "pg_catalog.pg_aggregate": Filling(
@@ -327,6 +329,8 @@ def described(what: str, oid: int, objects: CatalogObjects, *, pretty: bool = Fa
     match what:
         case "functiondef":
             return texts.routine_definition(routine, catalog)
+        case "function_sqlbody":
+            return body_text(routine, catalog)
         case "function_result":
             return texts.result_text(routine, catalog)
         case "regproc":

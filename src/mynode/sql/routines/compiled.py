@@ -42,14 +42,13 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> 
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     token = CALLED.set(calls)
     try:
-        value = folded(
-            padded(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place").value(sql.expression))
-        )
+        tree, value = sql.value(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place"))
+        value = folded(padded(value))
     except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
         return None
     finally:
         CALLED.reset(token)
-    need_schemas(sql.expression, calls, tables)
+    need_schemas(tree, calls, tables)
     return value
 
 

@@ -26,7 +26,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation import acl
 from mynode.relation.catalog import Catalog, new_id, put_object, with_owner
-from mynode.relation.names import TEMPORARY, is_temporary, search_path
+from mynode.relation.names import is_temporary, search_path
 from mynode.relation.roles import CREATE, OWNERSHIP, USAGE
 from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID
@@ -37,6 +37,7 @@ from mynode.sql.execution.dependents import finish
 from mynode.sql.functions.late import BUILT_IN
 from mynode.sql.functions.registry import is_function, resolve_function
 from mynode.sql.routines import aggregates, settings, syntax
+from mynode.sql.routines.bound_bodies import defined_body, sql_in
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_RANGES,
@@ -48,6 +49,7 @@ from mynode.sql.routines.data_types import (
     written_type,
 )
 from mynode.sql.routines.dependents import drop_routines
+from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.routines.resolution import bind_default, named, result_type
 from mynode.sql.routines.texts import signature_text
@@ -193,11 +195,10 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         draft = replace(draft, result=_result(statement, parameters, catalog))
     else:
         draft = aggregates.defined(draft, statement.aggregate, catalog)
-    if statement.has_standard_body:  # Neither a later cast nor a caller's temporary table may change its meaning.
-        casts = tuple(dict.fromkeys(each.function for each in catalog.of_kind("cast")))
-        draft = replace(draft, casts=casts, settings=(("search_path", (*_current("search_path", context), TEMPORARY)),))
     routine = _with_options(draft, statement.options, context)
     _check_types(routine, catalog)
+    if statement.standard_body is not None:
+        routine = _with_body(routine, statement.standard_body, catalog)
     old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)
     if old is None:
         routine = with_owner(context.transaction, replace(routine, id=new_id(context.transaction)))
@@ -213,6 +214,14 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
     routine = context.unrecorded_catalog().routines[routine.id]
     if routine.aggregation is None and settings.value_of("check_function_bodies", context) != "off":
         _check_body(routine, context)
+
+
+def _with_body(routine: Routine, body: syntax.BodyPart | Sequence[syntax.BodyPart], catalog: Catalog) -> Routine:
+    def sql(part: syntax.BodyPart) -> Sql:
+        return sql_in(routine, part.text, is_expression=part.is_returned)
+
+    written = sql(body) if isinstance(body, syntax.BodyPart) else list(map(sql, body))
+    return replace(routine, bound_body=defined_body(routine, written, catalog))
 
 
 def _parameters(statement: syntax.CreateRoutine, catalog: Catalog) -> tuple[Parameter, ...]:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
+from contextlib import AbstractContextManager
 from functools import cached_property
 from typing import Any, Final, TypeAlias
 
@@ -17,8 +18,11 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
     UndefinedParameterError,
 )
+from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.notes import current_notes, note_meaning
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.row_values import entry_named
+from mynode.sql.binding.session_context import outside_definitions
 from mynode.sql.engine import ParsedStatement, parsed_from
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.routines.errors import RoutineError
@@ -98,6 +102,20 @@ class Sql:
         """Whether it is an `expression` that does nothing for which a statement must be prepared or followed up."""
         return self.expression is not None and self.parsed.is_read_only
 
+    def binding(self) -> AbstractContextManager[None]:
+        """A block for binding its tree inside another statement."""
+        return outside_definitions()
+
+    def statement(self, types: Sequence[SqlType], tables: Mapping[str, int]) -> ast.Statement:
+        """The tree without what the binder cannot know: `row.*` for a variable, and the names of transition tables."""
+        return _Expansion(self, types, tables).of(self.parsed.ast)
+
+    def value(self, binder: Binder) -> tuple[ast.Expression, Expression]:
+        """The tree of its `expression`, and what that means."""
+        assert self.expression is not None
+        with self.binding():
+            return self.expression, binder.value(self.expression)
+
     def check_syntax(self) -> None:
         """Raises `SqlSyntaxError`. Other errors, such as for missing features, wait until the statement is reached."""
         try:
@@ -136,17 +154,22 @@ def parameters_of(
         if found is None or (is_column and sql.on_conflict == "use_column"):
             return None
         slot, fields = found
-        value = parameters.value(slot + 1)
+        value, notes = parameters.value(slot + 1), current_notes()
+        spelled: ast.Expression = ast.Parameter(slot + 1, node.position)
         for field in fields:
             if is_column and field not in dict(value.type.fields):
                 return None
             check_field(parts[-len(fields) - 1], value.type, field)
+            spelled = ast.Field(spelled, field, node.position)
+            if notes is not None:
+                notes.rows[id(spelled)] = value
             value = entry_named(value, field, node.position)
         if is_column and sql.on_conflict == "error":
             raise AmbiguousColumnError(
                 f'column reference "{".".join(parts)}" is ambiguous',
                 detail="It could refer to either a PL/pgSQL variable or a table column.",
             )
+        note_meaning(node, spelled)
         return value
 
     parameters = ParameterTypes(declared, variable, values, sql.casts)
@@ -171,11 +194,6 @@ def check_field(variable: str, type_: SqlType, field: str) -> None:
         raise RoutineError("55000", f'record "{variable}" is not assigned yet', detail=detail)
     if all(name != field for name, _ in type_.fields):
         raise UndefinedColumnError(f'record "{variable}" has no field "{field}"')
-
-
-def with_rows_expanded(sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int]) -> ast.Statement:
-    """The tree without what the binder cannot know: `row.*` for a variable, and the names of transition tables."""
-    return _Expansion(sql, types, tables).of(sql.parsed.ast)
 
 
 class _Expansion:

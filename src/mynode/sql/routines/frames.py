@@ -27,6 +27,7 @@ from mynode.base.sql_errors import (
     SqlError,
     SqlSyntaxError,
 )
+from mynode.relation.definitions import is_bound
 from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.roles import viewer
@@ -40,7 +41,7 @@ from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use
 from mynode.sql.routines.compiled import Compiled, Simple, compile_expression, keep, kept
 from mynode.sql.routines.data_types import DataType, WrittenType, plans_of, written_type
-from mynode.sql.routines.embedded_sql import LONGEST_TEXT_SHOWN, Sql, only_expression, parameters_of, with_rows_expanded
+from mynode.sql.routines.embedded_sql import LONGEST_TEXT_SHOWN, Sql, only_expression, parameters_of
 from mynode.sql.syntax import ast
 from mynode.values.types import Row, SqlType, Value
 
@@ -178,7 +179,7 @@ class Frame:
             use_usable_path(self.context.unrecorded_catalog())
             plans, key = plans_of(self.context.unrecorded_catalog()), (self._instance, session_context(), viewer())
             if (known := plans.get(key)) is None:
-                plans.put(key, len(self._instance.routine.body), known := _Known())
+                plans.put(key, len(self._instance.routine.code), known := _Known())
             self._known, self._effects = known, self.activation.effects
         return self._known
 
@@ -319,7 +320,7 @@ class Frame:
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:
-            if error.context is None and not sql.is_expression:
+            if error.context is None and not (sql.is_expression or is_bound(sql.text)):
                 error.context = f'SQL statement "{sql.text[:LONGEST_TEXT_SHOWN]}"\n{self.activation.stack()}'
             error.position = None
             raise
@@ -403,7 +404,7 @@ class Frame:
             return found if found is not None and found.assumptions.still_hold(self.context.transaction) else None
 
         def make() -> PreparedStatement:
-            tree, more = with_rows_expanded(sql, types, tables), tuple(tables.values())
+            tree, more = sql.statement(types, tables), tuple(tables.values())
             planned = nested(changed(sql.parsed, ast=tree), parameters_of(sql, types, more), self.context)
             if most and not planned.is_read_only and _may_have_many_rows(tree):
                 tree = replace(tree, limit=ast.IntegerLiteral(most, 0))

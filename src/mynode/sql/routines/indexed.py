@@ -29,7 +29,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, current_table
 from mynode.relation.catalog_codec import decode_schema, encode_schema
-from mynode.relation.definitions import definitions_in, is_bound, uses_in
+from mynode.relation.definitions import is_bound, uses_in
 from mynode.relation.dependencies import Object, object_with
 from mynode.relation.extensions import Added, Additions, Collation, Configuration, Dictionary, Extension
 from mynode.relation.index_build import create_index, drop_index
@@ -37,7 +37,7 @@ from mynode.relation.names import PUBLIC, is_temporary, search_path, use_search_
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import NO_ID, Index, Schema, Table, UserType
-from mynode.sql.binding.bound_trees import loaded
+from mynode.sql.binding.bound_trees import MissingObjectError, loaded, without_names
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
@@ -139,7 +139,7 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
         found = len(routines) + len(types)
         for each in routines.values():
             words |= _words(each.body)
-            texts |= {definition.text for definition in definitions_in(each)}
+            texts |= {each.bound_body, *(parameter.default for parameter in each.parameters)}
         for own in (base for type_ in types.values() for base in type_.lineage()):
             texts |= {own.default, *(check.condition for check in own.checks)}
         words |= _words(*texts)
@@ -206,8 +206,15 @@ def routines_in_indexes(tables: Iterable[Table]) -> set[int]:
 def words_of_copies(index: Index) -> set[str]:
     """The words in the bodies of the index's routines, with `~` if they have it, and `timestamptz` for that type."""
     copies = _decoded(index.routine_copies).routines
-    words = _words(*(each.body for each in copies)) | {"~" for each in copies if "~" in each.body}
+    bodies = [each.body or _spelled(each.bound_body) for each in copies]
+    words = _words(*bodies) | {"~" for body in bodies if "~" in body}
     return words | {"timestamptz" for each in copies if TIMESTAMPTZ.oid in each.types}
+
+
+def _spelled(document: str | None) -> str:
+    """The words of a bound body, with the symbols of its operators."""
+    nodes = ast.walk(without_names(document)) if document else ()
+    return f"{[each.operator.value for each in nodes if isinstance(each, ast.Binary)]} {document}"
 
 
 def _renewed(index: Index, catalog: Catalog) -> bytes | None:
@@ -257,7 +264,7 @@ class Sandbox:
         context.engine = self._engine
         try:
             return self._variables.copy().run(work, context)
-        except UndefinedTableError as error:
+        except (UndefinedTableError, MissingObjectError) as error:
             refusal = FeatureNotSupportedError("a function in an index cannot use tables or views", hint=_AS_ARGUMENTS)
             refusal.context = error.context
             raise refusal from None

@@ -16,7 +16,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Routine
 from mynode.sql.binding.names import TableNames
-from mynode.sql.binding.session_context import outside_definitions, session_context
+from mynode.sql.binding.session_context import session_context
 from mynode.sql.plan.expressions import is_volatile
 from mynode.sql.routines.compiled import bound_expression
 from mynode.sql.routines.data_types import DataType, plans_of
@@ -39,8 +39,7 @@ def with_inferred_volatility(routine: Routine, types: Sequence[DataType], catalo
         token = _depth.set(_depth.get() + 1)
         try:
             body, tables = body_of(routine), TableNames(catalog)
-            with outside_definitions():
-                bound = bound_expression(body[0], inputs, tables) if isinstance(body, list) and len(body) == 1 else None
+            bound = bound_expression(body[0], inputs, tables) if isinstance(body, list) and len(body) == 1 else None
         except SqlError:  # The call reports it.
             bound = None
         finally:

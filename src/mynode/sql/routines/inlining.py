@@ -12,12 +12,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from itertools import chain, islice
+from itertools import chain, filterfalse, islice
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import SqlError
-from mynode.relation.names import search_path, use_search_path
-from mynode.relation.roles import EXECUTE
+from mynode.relation.catalog import Catalog
+from mynode.relation.names import SearchPath, is_temporary, search_path, use_search_path
+from mynode.relation.roles import EVERYBODY, EXECUTE, USAGE
 from mynode.relation.routines import Routine
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
@@ -55,7 +56,7 @@ from mynode.sql.plan.parts import calls_volatile, expressions, nodes
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import need_schemas
-from mynode.sql.routines.embedded_sql import Sql, parameters_of, with_rows_expanded
+from mynode.sql.routines.embedded_sql import Sql, parameters_of
 from mynode.sql.routines.indexed import routines_in_indexes
 from mynode.sql.routines.invocation import Instance, body_of
 from mynode.sql.syntax import ast
@@ -165,7 +166,7 @@ class _Inliner:
         self._active.append(routine.id)
         try:
             for _, values in routine.settings:
-                use_search_path(settings.path_for(values))
+                use_search_path(_same_for_all(settings.path_for(values), outer.catalog))
             self._tables = tables = TableNames(outer.catalog)
             yield body[0]
         finally:
@@ -176,7 +177,6 @@ class _Inliner:
         if tables.locked or any(called.volatility == "v" for called, _ in calls):
             raise _NotInlinedError
         outer.need(EXECUTE, routine)
-        need_schemas(body[0].parsed.ast, calls, tables)
         outer.used |= tables.used
         outer.used_views |= tables.used_views
         outer.needs |= tables.needs
@@ -187,7 +187,8 @@ class _Inliner:
         if sql.expression is None:
             raise _NotInlinedError
         parameters = parameters_of(sql, [each.seen for each in instance.inputs], values=arguments)
-        body = Binder(Scope(), parameters, self._ids, "this place").value(sql.expression)
+        tree, body = sql.value(Binder(Scope(), parameters, self._ids, "this place"))
+        need_schemas(tree, CALLED.get(), self._tables)
         if not instance.is_whole([body.type]) or body.type.fields or instance.result.fields:
             raise _NotInlinedError
         value = folded(self.in_expression(instance.result.assigned(body, self._ids)))
@@ -211,13 +212,15 @@ class _Inliner:
 
     def _rows(self, instance: Instance, sql: Sql, arguments: Sequence[Expression]) -> _Rows:
         types, result = [each.seen for each in instance.inputs], instance.result
-        tree = with_rows_expanded(sql, types, {})
+        tree = sql.statement(types, {})
         if not isinstance(tree, ast.Query) or tree.as_of is not None:
             raise _NotInlinedError
         if any(map(_cost, _entries(arguments))) or (instance.routine.is_strict and any(map(is_nullable, arguments))):
             raise _NotInlinedError
         self._tables.may_name_ctid = mentions_ctid(sql.text)
-        query = QueryPlanner(self._tables, parameters_of(sql, types, values=arguments), self._ids).query(tree)
+        with sql.binding():
+            query = QueryPlanner(self._tables, parameters_of(sql, types, values=arguments), self._ids).query(tree)
+        need_schemas(tree, CALLED.get(), self._tables)
         query = rewrite_query(query, self.in_from)
         _check_outer_values(query, arguments)
         values: Sequence[Expression] = [ColumnValue(column) for column in query.columns]
@@ -307,7 +310,15 @@ def _passes_null(value: Expression, argument: Expression) -> bool:
     return False
 
 
-# --- a search path of its own, as each body after RETURN or BEGIN ATOMIC has ------------------------------------------
+# --- a search path of its own -----------------------------------------------------------------------------------------
+
+
+def _same_for_all(path: SearchPath, catalog: Catalog) -> SearchPath:
+    """Roles share the plan, and each skips the schemas that it may not use."""
+    for schema in filter(None, map(catalog.schemas.get, filterfalse(is_temporary, path))):
+        if not any(each.role == EVERYBODY and USAGE in each.privileges for each in schema.grants):
+            raise _NotInlinedError
+    return path
 
 
 def _check_path(routine: Routine, values: Iterable[Expression], arguments: Sequence[Expression]) -> None:

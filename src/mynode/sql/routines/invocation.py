@@ -23,6 +23,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.spool import Spool
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
+from mynode.sql.routines.bound_bodies import sql_in, stored_statements
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.frames import Frame
@@ -264,11 +265,9 @@ def body_of(routine: Routine) -> Program | Sequence[Sql]:
     """The parsed body. Raises `SqlSyntaxError`."""
     if routine.language == "plpgsql":
         return parse_body(routine)
-    inputs = routine.inputs
-    names: dict[tuple[str, ...], int] = {}
-    for slot, parameter in enumerate(inputs):
-        names[(parameter.name,)] = names[routine.name, parameter.name] = slot
-    body = [Sql(text, names, len(inputs), on_conflict="use_column") for text in split_statements(routine.body)]
+    if routine.bound_body and not routine.body:
+        return stored_statements(routine.bound_body, len(routine.inputs))
+    body = [sql_in(routine, text) for text in split_statements(routine.body)]
     for sql in body:
         sql.casts = routine.casts
         sql.check_syntax()

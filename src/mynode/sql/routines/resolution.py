@@ -275,7 +275,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
 def _best(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, kind: str) -> Choice | None:
     """The user's routine that fits best; None if a built-in one does, or none. Raises `AmbiguousFunctionError`."""
     own = candidates_for(node, catalog)
-    if by_older_rules():
+    if by_older_rules() and node.schema is not None:
         best = _by_older_rules(own, node, given, catalog)
     else:
         name = node.name  # A function that MyNode lacks must not hide a user's replacement.

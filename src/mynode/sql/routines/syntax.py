@@ -74,6 +74,13 @@ class AggregateOptions(Frozen):
     final_takes_arguments: bool
 
 
+class BodyPart(Frozen):
+    """A statement of BEGIN ATOMIC, or the expression after RETURN."""
+
+    text: str
+    is_returned: bool = False
+
+
 class CreateRoutine(Frozen):
     """CREATE FUNCTION, PROCEDURE or AGGREGATE. The columns of RETURNS TABLE are among the parameters."""
 
@@ -84,7 +91,7 @@ class CreateRoutine(Frozen):
     returns_set: bool
     options: Options
     aggregate: AggregateOptions | None = None
-    has_standard_body: bool = False
+    standard_body: BodyPart | tuple[BodyPart, ...] | None = None
 
 
 class AlterRoutine(Frozen):
@@ -346,28 +353,28 @@ def _create_routine(cursor: Cursor, kind: str, or_replace: bool) -> CreateRoutin
     if body is not None:
         if "body" in options.fields or options.fields.setdefault("language", "sql") != "sql":
             raise InvalidFunctionDefinitionError("an inline body needs LANGUAGE SQL, and excludes AS")
-        options.fields["body"] = body
-    return CreateRoutine(kind, or_replace, signature, result, returns_set, options, has_standard_body=body is not None)
+        options.fields["body"] = ""
+    return CreateRoutine(kind, or_replace, signature, result, returns_set, options, standard_body=body)
 
 
-def _standard_body(cursor: Cursor) -> str | None:
-    """`RETURN expression` or `BEGIN ATOMIC statement; ... END`, as the text of statements."""
+def _standard_body(cursor: Cursor) -> BodyPart | tuple[BodyPart, ...] | None:
+    """`RETURN expression` or `BEGIN ATOMIC statement; ... END`."""
     if _accept(cursor, "return"):
-        return f"SELECT {_expression_text(cursor)}"
+        return BodyPart(_expression_text(cursor), is_returned=True)
     if not cursor.accept("BEGIN"):
         return None
     _expect(cursor, "atomic")
-    statements: list[str] = []
+    statements: list[BodyPart] = []
     while not cursor.accept("END"):
         if _accept(cursor, "return"):
-            statements.append(f"SELECT {_expression_text(cursor)};")
+            statements.append(BodyPart(_expression_text(cursor), is_returned=True))
         elif cursor.symbol != ";":
             start = cursor.token.position
             while cursor.symbol not in (";", END):
                 cursor.advance()
-            statements.append(f"{cursor.text_since(start)};")
+            statements.append(BodyPart(cursor.text_since(start)))
         cursor.expect(";")
-    return "\n".join(statements)
+    return tuple(statements)
 
 
 def _options(cursor: Cursor, *, is_new: bool) -> Options:

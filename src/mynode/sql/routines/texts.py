@@ -17,6 +17,7 @@ from mynode.sql.binding.stored_expressions import bind_when, default_binder
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.registry import is_aggregate, is_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
+from mynode.sql.routines.body_text import body_text
 from mynode.sql.routines.built_ins import is_visible
 from mynode.sql.routines.data_types import type_text
 from mynode.sql.syntax.keywords import quoted, string_literal
@@ -93,7 +94,7 @@ def routine_definition(routine: Routine, catalog: Catalog) -> str:
         f" LANGUAGE {routine.language}",
         "".join(f" {option}" for option in options if option),
         *(f" SET {setting} TO {', '.join(map(string_literal, values))}" for setting, values in routine.settings),
-        f"AS {tag}{routine.body}{tag}",
+        body_text(routine, catalog) or f"AS {tag}{routine.body}{tag}",
     ]
     return "".join(f"{line}\n" for line in lines if line)
 

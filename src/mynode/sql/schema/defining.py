@@ -11,8 +11,9 @@ the statement (`schema.open_constants`).
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
+from itertools import chain, repeat
 from typing import Any, Final
 
 from msgspec import Struct, structs
@@ -225,6 +226,11 @@ class _Linker:
             self._casts[id(node.operand)] = node
         elif isinstance(node, ast.FunctionCall) and self._notes.routine(node) is None:
             self._casts[id(relation_argument(node))] = None
+        elif isinstance(node, ast.Merge):  # Only its own table has notes.
+            clauses = (
+                replace(each, action=each.action and replace(each.action, table=node.table)) for each in node.clauses
+            )
+            node = replace(node, clauses=tuple(clauses))
         return self._linked(node, type(node)(*map(self._of, ast.parts(node))))
 
     def _items(self, item: object) -> Iterator[object]:
@@ -274,6 +280,8 @@ class _Linker:
                 return replace(new, columns=tuple(name for column, name in pairs if self._is_known(column)))
             case ast.StoredExpression():
                 return replace(new, text="")
+            case ast.Insert() | ast.Update():
+                return self._change(node, new, self._notes.relation(node.table.table))
         if isinstance(node, _OPERATORS) and node.schema not in (None, INTERNAL):
             return _changed(new, schema=self._home_of_operator(node))
         return new
@@ -373,8 +381,9 @@ class _Linker:
 
     def _known_columns(self, node: ast.NamedTable | ast.FunctionTable) -> tuple[tuple[str, object], ...]:
         source = self._notes.source(node)
-        columns = (each for each in (source.columns if source else ()) if each in self._members)
-        return tuple((each.name, self._notes.members[each][0]) for each in columns)
+        sources = (source,) if source else self._notes.versions(node) if isinstance(node, ast.NamedTable) else ()
+        columns = chain.from_iterable(zip(*(each.columns for each in sources), strict=True))
+        return tuple({each.name: self._notes.members[each][0] for each in columns if each in self._members}.items())
 
     def _named_table(self, node: ast.NamedTable, new: ast.NamedTable) -> object:
         if (relation := self._notes.relation(node.table)) is None:  # a query of WITH
@@ -395,6 +404,61 @@ class _Linker:
         if any(each in self._notes.members for each in source.columns):
             return replace(new, alias=source.name, known=ast.Known(self._known_columns(node)))
         return replace(new, alias=source.name, columns=tuple(ast.Identifier(each.name, 0) for each in source.columns))
+
+    # --- changes ------------------------------------------------------------------------------------------------------
+
+    def _change(self, node: ast.Insert | ast.Update, new: Any, target: Table | View) -> object:
+        """The columns that get values. An INSERT without a list of them gets one."""
+        if isinstance(node, ast.Update):
+            return replace(new, assignments=tuple(_assignment(each, target) for each in new.assignments))
+        source = node.source
+        width = self._notes.width(source) if isinstance(source, ast.Query) else len(getattr(source, "rows", [()])[0])
+        names = node.columns or [ast.Identifier(each.name, 0) for each in target.columns[:width]]
+        paths = [_path(target, name, path) for name, path in zip(names, new.paths or repeat(()), strict=False)]
+        return replace(
+            new,
+            columns=tuple(path[0] for path in paths) or None,
+            paths=tuple(path[1:] for path in paths) if new.paths else (),
+            on_conflict=new.on_conflict and _on_conflict(new.on_conflict, target),
+        )
+
+
+def _path(target: Table | View, column: ast.Identifier, steps: Iterable[ast.PathStep] = ()) -> tuple[Any, ...]:
+    """A column, followed by the subscripts and the fields that lead to a part of it."""
+    type_, found = target.row_type, list[object]()
+    for step in (column, *steps):
+        if isinstance(step, ast.Identifier):
+            ordinal = list(dict(type_.fields)).index(step.name)
+            found.append(_changed(step, name=Link(Use(type_.origin, type_.slots[ordinal]))))
+            type_ = type_.fields[ordinal][1]
+        else:
+            found.append(step)
+            type_ = type_.element or type_
+    return tuple(found)
+
+
+def _assignment(node: ast.Assignment | ast.RowAssignment, target: Table | View) -> object:
+    if isinstance(node, ast.RowAssignment):
+        return replace(node, columns=tuple(_path(target, each)[0] for each in node.columns))
+    column, *steps = _path(target, node.column, node.subscripts)
+    return replace(node, column=column, subscripts=tuple(steps))
+
+
+def _on_conflict(clause: ast.OnConflict, target: Table | View) -> object:
+    def linked(node: Any) -> object:
+        if isinstance(node, ast.ColumnReference):
+            return ast.ColumnReference(None, _path(target, ast.Identifier(node.column, 0))[0].name, 0)
+        is_column = isinstance(node, ast.IndexColumn) and isinstance(node.value, ast.Identifier)
+        return replace(node, value=_path(target, node.value)[0]) if is_column else node
+
+    columns, where = ast.rebuilt((clause.columns, clause.where), linked)
+    constraint, update = clause.constraint, clause.update
+    if constraint is not None:
+        index = target.index(constraint.name) if isinstance(target, Table) else None
+        constraint = _changed(constraint, name=Link(Use(index.oid) if index else Use(target.oid, KEY)))
+    if update is not None:
+        update = _changed(update, assignments=tuple(_assignment(each, target) for each in update.assignments))
+    return replace(clause, columns=columns, where=where, constraint=constraint, update=update)
 
 
 def _call(call: ast.FunctionCall, routine: Routine | None) -> ast.FunctionCall:

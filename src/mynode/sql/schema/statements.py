@@ -59,11 +59,13 @@ class Planner:
 
     __slots__ = ("_parameters", "_tables", "ids", "uses")
 
-    def __init__(self, tables: TableNames, parameters: ParameterTypes, *, copies_all: bool = False) -> None:
+    def __init__(
+        self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds | None = None, *, copies_all: bool = False
+    ) -> None:
         """For `copies_all`, see `WithUses`."""
         self._tables = tables
         self._parameters = parameters
-        self.ids = ColumnIds()
+        self.ids = ids or ColumnIds()
         self.uses = WithUses(self.ids, copies_all=copies_all)
 
     def statement(self, statement: ast.Statement) -> plan.Plan:

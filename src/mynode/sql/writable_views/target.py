@@ -55,7 +55,11 @@ def target_of(view: View, statement: ast.Change, tables: TableNames, ids: Column
         view = below
     if isinstance(statement, ast.Insert) and statement.on_conflict is not None:
         raise FeatureNotSupportedError("ON CONFLICT is not supported for views with INSTEAD OF triggers")
-    return _Through(levels, names, statement.table, ids) if levels else Target(view.as_table, statement.table, tables)
+    return (
+        _Through(levels, names, statement.table, ids)
+        if levels
+        else Target(view.as_table, statement.table, tables, view)
+    )
 
 
 class _Through(Target):
@@ -64,10 +68,9 @@ class _Through(Target):
     is_view = True
 
     def __init__(self, levels: list[Level], names: list[TableNames], named: ast.NamedTable, ids: ColumnIds) -> None:
-        super().__init__(levels[-1].below, named, names[-1])
+        super().__init__(levels[-1].below, named, names[-1], levels[0].view)
         self._levels, self._names, self._ids = levels, names, ids
         self._view = levels[0].view
-        self._named = self._view.as_table
         self._qualified = None if named.alias else qualified(self._view.schema, self._view.name)
         self.table_name = levels[-1].named.table
         columns = list(self.table.columns)
@@ -169,19 +172,20 @@ class _Through(Target):
             row = [replace(each, name=known.name) for each, known in zip(row, level.view.columns, strict=True)]
             yield level, condition, pending, binder.take_pending(), row
 
-    def _source(self, row: Sequence[PlanColumn]) -> Source:
-        return Source(
-            self.name,
-            tuple(replace(each, source=self.name) for each in row),
-            qualified=self._qualified,
-            reads=self._reads(row),
-        )
+    def _source(self, row: Sequence[PlanColumn], name: str | None = None) -> Source:
+        columns = tuple(replace(each, source=self.name) for each in row)
+        return self._as_named(Source(self.name, columns, qualified=self._qualified, reads=self._reads(row)), name)
 
     def source(
-        self, row: tuple[PlanColumn, ...], key: PlanColumn | None = None, *, is_new: bool = False
+        self,
+        row: tuple[PlanColumn, ...],
+        key: PlanColumn | None = None,
+        *,
+        is_new: bool = False,
+        name: str | None = None,
     ) -> tuple[Source, list[Pending]]:
         lifted = list(self._lifted(row, key, with_conditions=False, is_new=is_new))
-        return self._source(lifted[-1][-1]), [each for *_, computed, _ in lifted for each in computed]
+        return self._source(lifted[-1][-1], name), [each for *_, computed, _ in lifted for each in computed]
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         lifted = list(self._lifted(scan.table_columns, scan.key, with_conditions=True))

@@ -31,7 +31,7 @@ from mynode.sql.syntax.parser.statements import parse_statement
 from mynode.sql.syntax.tokens import END
 
 
-def parse(text: str) -> ast.Statement:
+def parse(text: str, *, is_stored: bool = False) -> ast.Statement:
     """The syntax tree of a text with one statement, with or without a semicolon at its end.
 
     Raises:
@@ -43,6 +43,7 @@ def parse(text: str) -> ast.Statement:
     """
     _check_size(text)
     cursor = Cursor(text, parse_query, parse_expression)
+    cursor.is_stored = is_stored
     if cursor.symbol in (";", END):
         raise SqlSyntaxError("the statement is empty", position=1)
     try:
