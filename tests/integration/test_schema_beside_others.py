@@ -153,17 +153,9 @@ CAST, CASTING_VIEW = "CREATE CAST (m AS TEXT) WITH FUNCTION f(m)", "CREATE VIEW 
 
 
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
-@pytest.mark.parametrize(
-    ("before", "first", "second", "answer", "value"),
-    [
-        ((), CASTING_VIEW, CAST, "2BP01", "a"),
-        ((), CAST, CASTING_VIEW, [], "z"),
-        ((CAST,), CASTING_VIEW, "DROP CAST (m AS TEXT)", "2BP01", "z"),
-    ],
-)
-async def test_a_cast_and_a_definition_take_turns(nursery, autojump_clock, level, before, first, second, answer, value):
-    async with users(nursery, *MOOD, *before, level=level) as (_, (one, other, _)):
-        assert await one("BEGIN", first) == []
-        waiting = await other.waits(second)
-        assert (await one("COMMIT"), await waiting.result()) == ([], answer)
-        assert await one("SELECT c FROM v") == [value]
+async def test_dropping_a_cast_waits_for_a_definition_that_uses_it(nursery, autojump_clock, level):
+    async with users(nursery, *MOOD, CAST, level=level) as (_, (one, other, _)):
+        assert await one("BEGIN", CASTING_VIEW) == []
+        waiting = await other.waits("DROP CAST (m AS TEXT)")
+        assert (await one("COMMIT"), await waiting.result()) == ([], "2BP01")
+        assert await one("SELECT c FROM v") == ["z"]

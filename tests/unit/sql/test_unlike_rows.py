@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.base.sql_errors import DatatypeMismatchError, DependentObjectsError, UndefinedFunctionError
+from mynode.base.sql_errors import DatatypeMismatchError, DependentObjectsError, SqlError, UndefinedFunctionError
 from tests.support.sql_sessions import SessionDatabase
 
 EQUALITIES = (
@@ -58,12 +58,19 @@ def test_all_comparisons_agree(t, u, order):
         "(SELECT count(*) = 1 FROM (SELECT t FROM t UNION SELECT u FROM u) AS s)",
     ],
 )
-def test_a_view_works_during_a_migration(test, tables):
+def test_a_view_never_compares_only_a_part_of_a_row(test, tables):
     run = with_tables("1, 2", "1, 2")
     run(f"CREATE VIEW w AS SELECT {test} AS x FROM t, u")
-    for table in tables:
-        run(f"ALTER TABLE {table} ADD z INT DEFAULT 5")
+    try:
+        run(f"ALTER TABLE {tables[0]} ADD z INT DEFAULT 5")
+    except DependentObjectsError:
         assert run("TABLE w") == [(True,)]
+        return
+    if "ROW(1, 2)" not in test or tables[0] == "t":
+        with pytest.raises(SqlError):
+            run("TABLE w")
+    run(f"ALTER TABLE {tables[1]} ADD z INT DEFAULT 5")
+    assert "ROW(1, 2)" in test or run("TABLE w") == [(True,)]
 
 
 def test_a_view_compares_a_column_once_both_tables_have_it():

@@ -252,7 +252,7 @@ class CatalogFacts:
 
     def _has_definitions(self, texts: str, relation: Relation | None) -> bool:
         """A caller can pass any text, and only the catalog's own documents are known to be well-formed."""
-        records = [*self._objects.catalog.schemas.values()] if relation is None else [relation.of]
+        records = [*self._objects.catalog.schemas.values(), *([relation.of] if relation else ())]
         own = (
             each for record in records if isinstance(record, (Table, View, Schema)) for each in definitions_in(record)
         )
