@@ -107,7 +107,7 @@ class MergePlanner(ChangePlanner):
         binder = self._queries.binder(scope, "UPDATE")
         if isinstance(action, ast.Update):
             values = self._assignments(target.table, action.assignments, binder, row)
-            assigned |= values.keys()
+            assigned.update(values)
             row = [values.get(ordinal, old) for ordinal, old in enumerate(row)]
         pending = list(binder.take_pending())
         if self._tables.may_have_policies:
