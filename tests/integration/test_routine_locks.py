@@ -33,6 +33,18 @@ async def test_a_handler_catches_the_end_of_a_wait(nursery, autojump_clock, leve
         assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [5, 20, 30]
 
 
+async def test_a_query_of_a_routine_waits_for_a_locked_table_under_its_own_timeout(nursery, autojump_clock):
+    async with users(nursery, *TABLE, function(attempt("PERFORM FROM t"), options="SET lock_timeout = 50")) as (
+        _,
+        found,
+    ):
+        a, b, _ = found
+        await a("BEGIN", "LOCK t")
+        assert await b("BEGIN", "SELECT f()") == ["55P03"]
+        await a("COMMIT")
+        assert await b("SELECT f()") == ["done"]
+
+
 async def test_a_lock_timeout_holds_for_the_statements_that_run_under_it(nursery, autojump_clock):
     limited = function("UPDATE t SET n = 0 WHERE id = 1; RETURN 'done';", options="SET lock_timeout = 50")
     async with users(nursery, *TABLE, limited) as (_, (a, b, _)):

@@ -305,7 +305,7 @@ class Frame:
             context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
             run = partial(_run, prepared, context, names, most if isinstance(parsed.ast, ast.Query) else None, into)
-            rows, completion = run() if prepared.is_read_only else self._with_locks(run)
+            rows, completion = self._with_locks(run, prepared) if prepared.uses or not prepared.is_read_only else run()
             for notice in completion.notices:
                 self.activation.notify(notice)
             if not is_data:
@@ -327,12 +327,13 @@ class Frame:
         finally:
             transaction.postponed = postponed
 
-    def _with_locks[T](self, run: Callable[[], T]) -> T:
-        """Run a statement that may write or lock."""
+    def _with_locks[T](self, run: Callable[[], T], prepared: PreparedStatement) -> T:
+        """Run a statement that may write or lock, or that reads a table which LOCK TABLE can hold."""
         transaction = self.activation.transaction
         notes = transaction.notes
-        self.activation.effects += 1
-        notes.begin_step(len(transaction.writes.values))
+        if not prepared.is_read_only:
+            self.activation.effects += 1
+            notes.begin_step(len(transaction.writes.values))
         if notes.scopes is None:
             return run()
         notes.scopes.note_statement()
