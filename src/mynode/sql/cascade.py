@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Collection, Iterator, Sequence
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.sql_errors import DependentObjectsError, FeatureNotSupportedError, SqlError, still_needed
 from mynode.relation.catalog import Catalog
@@ -26,12 +26,14 @@ from mynode.relation.routines import Routine, Trigger
 from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View, ViewColumn
 from mynode.sql.binding.late import extensions, partitions, routines
 from mynode.sql.binding.names import cascade_notices, shown, use_types
+from mynode.sql.binding.notes import Notes
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.definitions import meaning_of
 from mynode.sql.syntax import ast
-from mynode.values.types import extension_of, type_of_oid
+from mynode.values.types import BOOLEAN, TEXTS, UNKNOWN, SqlType, extension_of, type_of_oid
 
+_CONVERTING: Final = (ast.Cast, ast.FunctionCall, ast.Binary)
 _OF_RESOURCES: Final = "53", "54", "57"
 """The classes of errors that do not show a definition to be broken."""
 
@@ -172,6 +174,38 @@ def refuse_type_change(column: Use, name: str, catalog: Catalog, *, keeps_type: 
             f"cannot alter type of a column used {use}",
             detail=f'{described(dependent, catalog)} depends on column "{name}"',
         )
+
+
+def refuse_new_label(enum: UserType, catalog: Catalog) -> None:
+    """Raises `DependentObjectsError` if stored values or the places of rows were computed from the labels' texts."""
+
+    def has_labels(type_: SqlType) -> bool:
+        return any(part.oid == enum.oid for part in type_.parts())
+
+    def converts(node: Any, notes: Notes) -> bool:
+        operands: Any = node.arguments if isinstance(node, ast.FunctionCall) else ast.parts(node)
+        given = [value for each in operands if (value := notes.bound(each))]
+        value, casts = notes.bound(node), notes.casts(node)
+        if value is None or value.type is UNKNOWN or notes.routine(node):
+            return False
+        is_read = isinstance(node, ast.Cast) and any(each.type in TEXTS for each in given) and has_labels(value.type)
+        is_shown = isinstance(node, _CONVERTING) and any(has_labels(each.type) for each in given)
+        is_shown &= not has_labels(value.type) and value.type is not BOOLEAN
+        return is_read or is_shown or (has_labels(value.type) and not all(has_labels(each.type) for each in casts))
+
+    for table in catalog.tables.values():
+        has_column = any(has_labels(column.type) for column in table.columns)
+        for each in definitions_in(table):
+            is_stored = isinstance(each.part, Partitioning) or getattr(each.part, "generated", None)
+            if is_stored and (has_column or any(use.oid == enum.oid for use in uses_in(each.text))):
+                tree, notes = meaning_of(each, catalog)
+                if any(converts(node, notes) for node in ast.walk(tree)):
+                    what = "the partition key of " * isinstance(each.part, Partitioning)
+                    raise DependentObjectsError(
+                        f"cannot rename a label of {enum.name} because {what}"
+                        f"{described(dependent_of(each, table), catalog)} uses the labels as texts",
+                        hint="Drop that, rename the label, then recreate what you dropped.",
+                    )
 
 
 # --- messages ---------------------------------------------------------------------------------------------------------

@@ -30,6 +30,7 @@ from mynode.sql.binding.late import collations, text_search
 from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored, without_search_path
 from mynode.sql.binding.stored_expressions import bind_default
@@ -191,6 +192,8 @@ class _Linker:
         self._notes, self._table = notes, table
         self._casts: dict[int, ast.Cast | None] = {}
         """The literals that need no more than their cast, and with None, those that name a relation."""
+        self._compared: set[int] = set()
+        """A row that is compared gets no entry for a new column, since a NULL would change the result."""
         self._members = {column: use for column, (_, use) in notes.members.items() if column in notes.columns}
         self._extensions = list(self._used_extensions())
         self.is_complete = True
@@ -226,6 +229,8 @@ class _Linker:
             self._casts[id(node.operand)] = node
         elif isinstance(node, ast.FunctionCall) and self._notes.routine(node) is None:
             self._casts[id(relation_argument(node))] = None
+        elif isinstance(node, ast.Binary) and node.operator.value in COMPARISONS and not self._notes.routine(node):
+            self._compared |= {id(node.left), id(node.right)}
         elif isinstance(node, ast.Merge):  # Only its own table has notes.
             clauses = (
                 replace(each, action=each.action and replace(each.action, table=node.table)) for each in node.clauses
@@ -326,7 +331,7 @@ class _Linker:
                     new = ast.Cast(new, ast.TypeName("record", (), 0, is_built_in=True), 0)
                 deciding += [len(entries)] * self._decides_rows(entry)
                 entries.append(new)
-        if type_ is None:
+        if type_ is None or id(node) in self._compared:
             return _changed(node, entries=tuple(entries))
         self.uses.update(Use(type_.origin, type_.slots[ordinal]) for ordinal in deciding)
         return _changed(

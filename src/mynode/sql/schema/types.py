@@ -197,8 +197,13 @@ def _alter(tag: str, schema: Schema, old: UserType, action: ast.TypeAlteration, 
             _alteration(table, changed, old.oid, action)
             for table in catalog.tables.values()
             if (changed := change.table(table)) != table
+            or (isinstance(action, ast.RenameLabel) and _indexes_use(old, table))
         ),
     )
+
+
+def _indexes_use(type_: UserType, table: Table) -> bool:
+    return any(use.oid == type_.oid for index in table.indexes for text in index.expressions for use in uses_in(text))
 
 
 def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> UserType:
@@ -280,6 +285,8 @@ def _refuse_in_use(old: UserType, action: ast.TypeAlteration, finding: _Change, 
                     raise FeatureNotSupportedError(
                         f'cannot alter type "{old.name}" because column "{table.name}.{column.name}" uses it'
                     )
+    if isinstance(action, ast.RenameLabel):
+        cascade.refuse_new_label(old, catalog)
     slots = dict(zip(dict(old.type.fields), old.type.slots, strict=False))
     for each in changes:
         if isinstance(each, ast.SetType) and each.column.name in slots:
@@ -389,7 +396,8 @@ def _without_lost_indexes(table: Table, altered: int, action: ast.ChangeAttribut
         uses = (use for text in index.expressions for use in uses_in(text))
         if any(use.oid == altered and use.member >= 0 and use.member not in (slots or ()) for use in uses):
             if not any(getattr(each, "cascade", False) for each in action.actions):
-                raise still_needed("the attribute", [f"index {index.name} depends on the attribute"])
+                names = " or ".join(each.column.name for each in action.actions if isinstance(each, ast.DropColumn))
+                raise still_needed(f"attribute {names}", [f"index {index.name} depends on attribute {names}"])
             table = replace(table, indexes=tuple(each for each in table.indexes if each is not index))
     return table
 
