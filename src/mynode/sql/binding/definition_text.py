@@ -442,6 +442,9 @@ class ExpressionPrinter:
     def _array_operand(self, array: ast.Expression) -> str:
         """The array after ANY or ALL, with a cast only where its elements would show one."""
         bound, casts = self.notes.bound(array), self.notes.casts(array)
+        query = array.operand if isinstance(array, ast.Cast) else array
+        if bound is not None and isinstance(query, ast.ScalarSubquery):  # Without a cast, its rows would be compared.
+            return f"({self.piece(query).text})::{type_text(bound.type)}"
         if bound is not None and casts and bound.type.element and (wanted := casts[-1].type.element):
             return (self.value if _shows_cast(bound.type.element, wanted, "=") else self.piece)(array).text
         return self.piece(array).text

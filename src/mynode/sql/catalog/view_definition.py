@@ -13,6 +13,7 @@ renamed or added since the view was created.
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Container, Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import replace
@@ -28,7 +29,7 @@ from mynode.relation.names import RelationKey, name_of, relation_key
 from mynode.relation.schema import View
 from mynode.sql.binding.bound_trees import written_text
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out
+from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out, type_text
 from mynode.sql.binding.late import definitions
 from mynode.sql.binding.names import visible_relation
 from mynode.sql.binding.notes import Notes
@@ -84,14 +85,21 @@ class QueryPrinter(ExpressionPrinter):
         _in_sight: the printed names in the current query and in those around it.
         _columns: the printed names of each column's table and of the column itself. A column that a join has computed
             from two others has no table.
+        _ambiguous: those of the latter whose names other columns have, too.
     """
 
     def __init__(self, tree: object, notes: Notes, *, pretty: bool) -> None:
         super().__init__(notes, pretty=pretty)
         nodes = list(ast.walk(tree))
         self._common = {node.name for node in nodes if isinstance(node, (ast.CommonTable, ast.CommonChange))}
-        merged = [each for node in nodes if isinstance(node, ast.Join) for each in notes.join_columns(node)]
-        self._computed = {each.column: each.name for each in merged if each.column not in (each.left, each.right)}
+        merged = [
+            (node.kind, each) for node in nodes if isinstance(node, ast.Join) for each in notes.join_columns(node)
+        ]
+        self._merged = {
+            each.column: (kind, each) for kind, each in merged if each.column not in (each.left, each.right)
+        }
+        self._computed = {column: each.name for column, (_, each) in self._merged.items()}
+        self._ambiguous: set[PlanColumn] = set()
         self._aliases: dict[int, str] = {}
         self._names: dict[int, dict[PlanColumn, str]] = {}
         self._in_sight: frozenset[str] = frozenset()
@@ -125,8 +133,23 @@ class QueryPrinter(ExpressionPrinter):
         if not isinstance(value, (ColumnValue, OuterValue)) or value.column not in self._columns:
             return None
         names = self._columns[value.column]
+        if not names[0] and value.column in self._ambiguous:
+            return self._merged_text(value.column)
         is_bare = not names[0] or (isinstance(value, ColumnValue) and value.column in self._bare)
         return ".".join(map(quote_identifier, names[is_bare:]))
+
+    def _merged_text(self, column: PlanColumn) -> str:
+        """The value of a column of USING, without its name."""
+        kind, merged = self._merged[column]
+        left, right = (
+            self._merged_text(each)
+            if each in self._merged and not self._columns[each][0]
+            else self._column_text(ColumnValue(each))
+            for each in (merged.left, merged.right)
+        )
+        if kind is ast.JoinKind.FULL:
+            return f"COALESCE({left}, {right})"
+        return f"({right if kind is ast.JoinKind.RIGHT else left})::{type_text(column.type)}"
 
     def query(self, query: ast.Query) -> str:
         """A sub-query, without its parentheses."""
@@ -144,6 +167,7 @@ class QueryPrinter(ExpressionPrinter):
         indent, in_sight, body = self.indent, self._in_sight, query.body
         if isinstance(body, ast.Select):
             self._name_sources(body.sources)
+            self._note_ambiguous(body.sources)
         text = self._with(query.common_tables)
         if isinstance(body, ast.SetOperation):
             text += self._set_operation(body, names or self._names_of(body), is_visible=is_visible)
@@ -164,6 +188,11 @@ class QueryPrinter(ExpressionPrinter):
             text += f" {locking.wait.value}".rstrip()
         self.indent, self._in_sight = indent, in_sight
         return text
+
+    def _note_ambiguous(self, sources: Iterable[ast.TableReference]) -> None:
+        visible = [each for source in sources for each in self._visible(source)] if self._merged else []
+        counts = Counter(name for _, name in visible)
+        self._ambiguous.update(column for column, name in visible if counts[name] > 1 and column in self._merged)
 
     def _clause(self, words: str, extra: int = 0) -> str:
         return self.line(words, -_INDENT, _INDENT, extra)
@@ -255,13 +284,17 @@ class QueryPrinter(ExpressionPrinter):
                     getattr(item, "expression", None), (ast.ColumnReference, ast.Field)
                 )
                 if is_column and not text.startswith("(") and text.endswith(".*"):  # Here it would mean all columns.
-                    yield f"{text.removesuffix('.*')} AS {quote_identifier(name)}"
+                    yield f"{text}::{self._row_type(value, item)} AS {quote_identifier(name)}"
                 elif is_column and not text.startswith("(") and text.rpartition(".")[2] == quote_identifier(name):
                     yield text
                 else:
                     yield text if name == _UNNAMED and not is_visible else f"{text} AS {quote_identifier(name)}"
 
         return self._on_own_lines(texts())
+
+    def _row_type(self, value: Expression | None, item: ast.SelectItem) -> str:
+        row = value or (self.notes.bound(item.expression) if isinstance(item, ast.SelectExpression) else None)
+        return type_text(row.type) if row and row.type.origin else "record"
 
     def _columns_of(self, item: ast.SelectItem) -> list[tuple[str, Expression | None, ast.SelectItem]]:
         """The names of an item's columns, each with its value if it comes from a `*`, and with the item."""

@@ -62,7 +62,7 @@ class _BodyPrinter(QueryPrinter):
                 case ast.Delete():
                     text += f" DELETE FROM {table}{self._rows(node, ' USING ')}"
                 case ast.Merge():
-                    return text + f" MERGE INTO {table}{self._merged(node)}"
+                    return text + f" MERGE INTO {table}{self._clauses(node)}"
             if node.returning:
                 text += f"{self._clause(' RETURNING ', 1)}{self.items(node.returning, (), is_visible=True)}"
         return text
@@ -143,7 +143,7 @@ class _BodyPrinter(QueryPrinter):
         text = self.piece(key).text
         return text if isinstance(key, ast.FunctionCall) and not text.startswith("(") else f"({text})"
 
-    def _merged(self, node: ast.Merge) -> str:
+    def _clauses(self, node: ast.Merge) -> str:
         text = self._clause(" USING ", 2) + self._on_own_lines(map(self._source, node.sources))
         text += self._clause(" ON ", 2) + self.piece(node.condition).text
         for clause in node.clauses:

@@ -11,11 +11,12 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import AmbiguousFunctionError, SqlError
 from mynode.relation.catalog import Catalog
 from mynode.relation.definitions import Definition, definitions_in
+from mynode.relation.dependencies import object_with
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine, Trigger, TypeReference
-from mynode.relation.schema import Column, Table, View
+from mynode.relation.schema import Column, Sequence, Table, View
 from mynode.sql.catalog.access_tables import access_list
-from mynode.sql.catalog.dependency_tables import needed_by
+from mynode.sql.catalog.dependency_tables import needed_by, uses_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import built_in_oid
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
@@ -218,6 +219,40 @@ def _standard_routines(objects: CatalogObjects) -> Iterator[Row]:
         )
 
 
+def _used_by(owner: Routine | View, catalog: Catalog) -> Iterator[tuple[object, int]]:
+    """The objects in its definitions, each with a `Use.member`."""
+    uses = dict.fromkeys(use for each in definitions_in(owner) for use in uses_of(each, catalog))
+    return ((found[1], use.member) for use in uses if (found := object_with(use.oid, catalog)))
+
+
+def _usage(kind: str, objects: CatalogObjects) -> Iterator[Row]:
+    """The tables, columns, sequences or routines that routines depend on."""
+    catalog = objects.catalog
+    for routine in _called(objects):
+        own = *_specific(routine, catalog), catalog.database_name, routine.schema, routine.name
+        rows: dict[Row, None] = {}
+        for used, member in _used_by(routine, catalog):
+            match kind, used:
+                case "routine", Routine(is_called=True):
+                    rows[*own[:3], *_specific(used, catalog)] = None
+                case ("table", Table(schema=schema, name=name) | View(schema=schema, name=name)) | (
+                    "sequence",
+                    Sequence(schema=schema, name=name),
+                ):
+                    rows[*own, catalog.database_name, schema, name] = None
+                case "column", Table() | View() if member >= 0:
+                    column = used.columns[used.row_type.slots.index(member)]
+                    rows[*own, catalog.database_name, used.schema, used.name, column.name] = None
+        yield from rows
+
+
+def _routines_of_views(objects: CatalogObjects) -> Iterator[Row]:
+    catalog = objects.catalog
+    for view in catalog.views.values():
+        called = {each: None for each, _ in _used_by(view, catalog) if isinstance(each, Routine) and each.is_called}
+        yield from ((catalog.database_name, view.schema, view.name, *_specific(each, catalog)) for each in called)
+
+
 def _standard_parameters(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
     for routine in _called(objects):
@@ -258,6 +293,8 @@ def _standard_triggers(objects: CatalogObjects) -> Iterator[Row]:
 
 
 _SPECIFIC: Final = "specific_catalog specific_schema specific_name"
+_ROUTINE: Final = "routine_catalog routine_schema routine_name"
+_TABLE: Final = "table_catalog table_schema table_name"
 
 FILLINGS: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_proc": Filling(
@@ -287,11 +324,21 @@ FILLINGS: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
     "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid refobjsubid deptype", _dependencies),
     "information_schema.routines": Filling(
-        f"{_SPECIFIC} routine_catalog routine_schema routine_name routine_type data_type type_udt_name routine_body "
+        f"{_SPECIFIC} {_ROUTINE} routine_type data_type type_udt_name routine_body "
         "routine_definition external_language parameter_style is_deterministic sql_data_access is_null_call "
         "security_type",
         _standard_routines,
     ),
+    **{
+        f"information_schema.routine_{kind}_usage": Filling(f"{_SPECIFIC} {_ROUTINE} {more}", partial(_usage, kind))
+        for kind, more in (
+            ("routine", ""),
+            ("table", _TABLE),
+            ("column", f"{_TABLE} column_name"),
+            ("sequence", "sequence_catalog sequence_schema sequence_name"),
+        )
+    },
+    "information_schema.view_routine_usage": Filling(f"{_TABLE} {_SPECIFIC}", _routines_of_views),
     "information_schema.parameters": Filling(
         f"{_SPECIFIC} ordinal_position parameter_mode is_result as_locator parameter_name data_type udt_name "
         "parameter_default",

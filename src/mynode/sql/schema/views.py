@@ -49,6 +49,8 @@ def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateVie
         elif isinstance(used, View):
             tables.used_views[used.key] = used
     if not is_temporary(schema) and uses_temporary(view, tables.catalog):
+        if statement.view.schema is not None:
+            raise InvalidTableDefinitionError("cannot create temporary relation in non-temporary schema")
         tables.notices.append(Notice(f'view "{name}" will be a temporary view'))
         return create_view(replace(statement, view=replace(statement.view, schema=TEMPORARY)), tables)
     if replaced is not None:
@@ -125,7 +127,8 @@ def _check_replacement(before: Sequence[ViewColumn], columns: Sequence[ViewColum
                 f'cannot change name of view column "{old.name}" to "{new.name}"', position=position
             )
         was, now = (whole_of(each.type, each.domain) for each in (old, new))
-        if was.base != now.base or (was.domain and was.identity != now.identity):  # Older views store no domains.
+        is_other = was.modifiers and now.modifiers and was.modifiers != now.modifiers
+        if is_other or was.base != now.base or (was.domain and was.identity != now.identity):  # Older views lack some.
             raise InvalidTableDefinitionError(
                 f'cannot change data type of view column "{old.name}" from {was} to {now}', position=position
             )
