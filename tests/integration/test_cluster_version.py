@@ -129,6 +129,7 @@ async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nu
     monkeypatch.setattr("mynode.actors.auxiliary.upgrader.STEPS", [without_old_tables])
     await restart(cluster, 1, 2, 3)
     await begun.wait()
+    assert 'table old_0 in database "mynode" is still to be converted' in warnings(cluster)
     client = await restart(cluster, 1, 2, 3)
     await trio.sleep(5)
     assert {name for (name,) in await tables()} == {"old_4", *(name.replace("old", "new") for name in names)}

@@ -79,6 +79,8 @@ class UpgraderActor:
         self._other_rules: dict[NodeId, frozenset[str]] = {node_id: frozenset()}
         """The subjects (`values.rules`) of which each node has last announced another version than this node's."""
         self._rules_changed = trio.Event()
+        self._pending = ""
+        """The first object that the migration has still to convert."""
         self._failures: dict[tuple[str, Task], str] = {}
         """By database and task, why an object cannot be converted. This node does not try these again."""
 
@@ -132,6 +134,8 @@ class UpgraderActor:
         if isolation_levels.levels_were_off(view):
             found.append(isolation_levels.WARNING)
         if _leads(self._leader.value):
+            if self._pending:
+                found.append(f"the upgrade is not finished: {self._pending} is still to be converted")
             failures = list(self._failures.items())
             for (database, task), reason in failures[:_MOST_REPORTED]:
                 found.append(f'{task.subject} in database "{database}" could not be converted: {reason}')
@@ -187,10 +191,15 @@ class UpgraderActor:
                 await trio.lowlevel.checkpoint()
                 for task in list(step(self._catalog(number))):
                     found.add((database, task))
+                    if (database, task) in self._failures:
+                        continue
+                    if is_done:
+                        self._pending = f'{task.subject} in database "{database}"'
                     if task.rules and self.older_members(task.rules):
                         is_done = False
-                    elif (database, task) not in self._failures:
+                    else:
                         is_done &= _leads(self._leader.value) and await self._convert(database, task)
+        self._pending = "" if is_done else self._pending
         self._failures = {each: reason for each, reason in self._failures.items() if each in found}
         return is_done
 
