@@ -66,6 +66,7 @@ def set_up(run: Run) -> None:
 
 def test_statements_need_the_same_privileges_as_in_postgresql() -> None:
     session = SessionDatabase().session()
+    session.execute("SET database = postgres")
 
     def run(sql: str) -> str | None:
         error = session.answer(sql).error

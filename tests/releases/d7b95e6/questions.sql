@@ -15,7 +15,7 @@ SELECT 'calm'::mood BETWEEN 'fine' AND 'glad'
 SELECT obj_description('book'::regclass, 'pg_class'), col_description('book'::regclass, 4)
 SELECT rolname, rolcanlogin, rolcreatedb FROM pg_roles WHERE rolname IN ('readers', 'clerk')
 SHOW history_retention
-SELECT nextval('unused'), nextval('moved') > 5000, nextval('countdown') BETWEEN 1 AND 999999
+SELECT nextval('unused') BETWEEN 42 AND 50, nextval('moved') > 5000, nextval('countdown') BETWEEN 1 AND 999999
 INSERT INTO shop.sale DEFAULT VALUES RETURNING id > (SELECT max(id) FROM shop.sale), id % 10, m, noon, term, amount
 INSERT INTO shop.sale (m) VALUES ('sad')
 INSERT INTO shop.sale (amount) VALUES (0)

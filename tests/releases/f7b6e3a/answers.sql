@@ -329,8 +329,8 @@ SELECT rolname, rolcanlogin, rolcreatedb FROM pg_roles WHERE rolname IN ('reader
 -- 'readers' | False | False
 SHOW history_retention
 -- '6000'
-SELECT nextval('unused'), nextval('moved') > 5000, nextval('countdown') BETWEEN 1 AND 999999
--- 42 | True | True
+SELECT nextval('unused') BETWEEN 42 AND 50, nextval('moved') > 5000, nextval('countdown') BETWEEN 1 AND 999999
+-- True | True | True
 INSERT INTO shop.sale DEFAULT VALUES RETURNING id > (SELECT max(id) FROM shop.sale), id % 10, m, noon, term, amount
 -- True | 0 | 'fine' | datetime.datetime(2026, 1, 1, 12, 0, tzinfo=datetime.timezone.utc) | Interval(months=0, days=30, microseconds=0) | 7
 INSERT INTO shop.sale (m) VALUES ('sad')

@@ -12,6 +12,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation import catalog as catalog_module
 from mynode.relation import known_catalog
 from mynode.relation.catalog import Catalog
+from mynode.relation.databases import find_database
 from mynode.relation.dependencies import dependents_on, provided_by
 from mynode.sql import engine
 from mynode.sql.catalog.objects import CatalogObjects
@@ -146,7 +147,7 @@ def test_a_displaced_catalog_does_not_leave_its_rows_to_the_garbage_collector(mo
         for sql in (f"CREATE DATABASE d{number}", f"SET database = d{number}", "TABLE pg_class"):
             session.execute(sql)
         transaction = Transaction(database.machine.view())
-        transaction.database = number + 1
+        transaction.database = find_database(transaction, f"d{number}")
         catalogs.append(database.engine.catalog(transaction))
     assert CatalogObjects not in catalogs[0].derived
     assert CatalogObjects in catalogs[-1].derived
