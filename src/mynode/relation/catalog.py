@@ -705,6 +705,7 @@ def _new_counter(transaction: Transaction, *, is_called: bool = False) -> int:
 
 def drop_sequence(transaction: Transaction, sequence: Sequence) -> None:
     """Delete the sequence's record and counter. Its copies in tables stay."""
+    assert sequence.counter != NO_ID, "that is the counter of all ids"
     transaction.delete(counter_key(sequence.counter))
     drop_relation(transaction, sequence.key)
 

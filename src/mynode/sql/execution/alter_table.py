@@ -7,6 +7,7 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.errors import InvariantViolation
+from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.keyspace import after_prefix
 from mynode.mvcc.locks import ACCESS_EXCLUSIVE
 from mynode.mvcc.transaction import Transaction
@@ -54,6 +55,10 @@ def alter_table(node: plan.AlterTable) -> Execute:
     before, after = node.table, node.alteration
     if before is None or after is None:
         return _nothing(node.key)
+    if any(sequence.id == NO_ID for sequence in after.dropped_sequences):
+        raise FeatureNotSupportedError(
+            "one ALTER TABLE cannot both add and drop a serial column or an identity", hint="Use two statements."
+        )
     values = Compiler().values([value for _, value in after.missing])
     rewrite = None if after.rewrite is None else _rewriting(before, after.rewrite, after.rules)
 
@@ -92,7 +97,7 @@ def _create_detached_sequences(transaction: Transaction, after: plan.Alteration)
     slots = {column.slot for column in after.table.columns}
     for column in filter(None, after.added):
         draft = column.sequence if column.slot in slots else None
-        if draft and draft not in after.dropped_sequences and current_sequence(transaction, draft).id == NO_ID:
+        if draft and current_sequence(transaction, draft).id == NO_ID:
             create_sequence(transaction, draft)
 
 
