@@ -6,9 +6,11 @@ from dataclasses import replace
 
 import pytest
 
+from mynode.base.sql_errors import DependentObjectsError, InvalidObjectDefinitionError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.names import DEFAULT_SEARCH_PATH, use_search_path
+from mynode.upgrade.migration import STEPS
 from mynode.values.styles import USUAL_STYLES, Styles, use_styles
 from tests.support.sql_database import SqlDatabase
 
@@ -58,3 +60,49 @@ def test_a_type_that_a_built_in_type_hides_is_printed_with_its_schema(database):
     database.execute("ALTER TYPE other RENAME TO inet")
     query = "SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'u'::regclass AND attnum > 0"
     assert database.rows(f"{query} ORDER BY attnum") == [("public.inet",), ("public.inet[]",), ("inet",)]
+
+
+def migrate(database):
+    """The objects that the migration reports."""
+    reported = []
+    for step in STEPS:
+        for task in list(step(Catalog.load(database.view))):
+            database.execute(task.sql) if task.failure is None else reported.append(task.subject)
+    return reported
+
+
+def store_body(database, name, body):
+    """As f7b6e3a stored a body after RETURN."""
+    (routine,) = Catalog.load(database.view).overloads("public", name)
+    path = (("search_path", ("public", "pg_temp")),)
+    store(database, replace(routine, body=body, bound_body=None, casts=(), settings=path))
+
+
+def test_an_older_body_keeps_the_built_in_functions(database):
+    database.execute("CREATE FUNCTION upper(text) RETURNS text RETURN 'own'")
+    database.execute("CREATE FUNCTION upper(int) RETURNS text RETURN 'number'")
+    database.execute("CREATE FUNCTION f() RETURNS text RETURN ''")
+    store_body(database, "f", "SELECT upper('a') || upper(1) || count(a) FROM t")
+    use_search_path(("public", "pg_catalog"))
+    assert database.rows("SELECT f()") == [("Anumber0",)]
+    assert migrate(database) == []
+    assert database.rows("SELECT f(), prosrc FROM pg_proc WHERE proname = 'f'") == [("Anumber0", "")]
+    with pytest.raises(DependentObjectsError):
+        database.execute("DROP TABLE t")
+
+
+def test_what_cannot_be_bound_is_kept_and_reported_until_it_is_replaced(database):
+    database.execute("CREATE FUNCTION f() RETURNS int RETURN 0")
+    database.execute("CREATE TABLE u (a int CHECK (a > 0))")
+    table = Catalog.load(database.view).tables["u"]
+    store(database, replace(table, checks=(replace(table.checks[0], condition="public.lost(a)"),)))
+    store_body(database, "f", "SELECT n FROM later")
+    assert migrate(database) == migrate(database) == ["constraint u_a_check on table u", "function f()"]
+    assert database.rows("SELECT pg_get_constraintdef(oid) FROM pg_constraint") == [("CHECK ((public.lost(a)))",)]
+    with pytest.raises(InvalidObjectDefinitionError, match="could not be converted"):
+        database.execute("INSERT INTO u VALUES (1)")
+    database.execute("CREATE TABLE later AS SELECT 7 AS n")
+    assert database.rows("SELECT f()") == [(7,)]
+    database.execute("ALTER TABLE u DROP CONSTRAINT u_a_check")
+    database.execute("CREATE OR REPLACE FUNCTION f() RETURNS int RETURN 1")
+    assert migrate(database) == []

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextlib import AbstractContextManager, nullcontext
+from contextlib import AbstractContextManager, nullcontext, suppress
 from functools import partial
 from types import SimpleNamespace
 from typing import Any
 
+from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
@@ -96,5 +97,7 @@ def meaning_of(definition: Definition, catalog: Catalog) -> tuple[Any, Notes]:
 def object_name(kind: SqlType, text: str, catalog: Catalog) -> str:
     """How the session shows the object of a `regclass` or the like, which a definition has as an oid or a name."""
     names = facts.CatalogFacts(objects_of(catalog), Transaction(ReadView(0, Tree.empty())))
-    found = find_object(SimpleNamespace(facts=lambda: names), kind, text)
-    return text if found is None else found.name
+    with suppress(SqlError):  # An older text can name what does not exist.
+        found = find_object(SimpleNamespace(facts=lambda: names), kind, text)
+        return text if found is None else found.name
+    return text
