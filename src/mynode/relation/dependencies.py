@@ -182,9 +182,12 @@ def _needs_of(record: Record) -> Iterator[Loss]:
                 yield Loss(dependent, Use(record.oid, use.member))
     if isinstance(record, (Table, View)):
         is_table = isinstance(record, Table) and record.query is None
+        keys = record.partitioning.keys if isinstance(record, Table) and record.partitioning else ()
+        in_key = {use.member for key in keys for use in uses_in(key) if use.oid == OWN}
         for column in record.columns:
+            is_part = is_table and isinstance(column, Column) and column.slot not in in_key
             for need in _needs_of_type(column.type, column.domain):
-                yield Loss(Dependent(record, record, column if is_table else None), need)
+                yield Loss(Dependent(record, record, column if is_part else None), need)
         for trigger in record.triggers:
             needs = Use(FIRST_OID + trigger.function), *(Use(record.oid, slot) for slot in trigger.columns)
             yield from (Loss(Dependent(record, record, trigger), need) for need in needs)
