@@ -9,6 +9,7 @@
 |        |         | the lock messages `TablesLocked` and `Probe`                                                 |
 |        |         | grantors, owners and columns in lists of privileges (`relation.acl`)                         |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
+|        |         | rules of collations for ICU and libc; locales of databases                                   |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.

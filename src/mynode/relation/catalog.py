@@ -87,7 +87,7 @@ from mynode.relation.roles import (
 from mynode.relation.routines import Routine, decode_routine, encode_routine
 from mynode.relation.schema import FIRST_OID as FIRST_OID
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
-from mynode.values.types import is_comparable
+from mynode.values.types import DEFAULT_COLLATION, is_comparable
 
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
@@ -236,7 +236,7 @@ class Catalog:
             _roles(memory.decoded(stored_roles, _decode_role).get(Role, _NONE).values()),
             defaults=decode_defaults(records(DEFAULTS, DEFAULTS_END)),
             routines=memory.decoded(routines, _decode_routine).get(Routine, _NONE),
-            additions=decode_additions(additions),
+            additions=_with_locale(decode_additions(additions), known.values(), database),
             has_row_security="row security" in memory.by_term(tables, _features),
             internal_tables=relations.get(INTERNAL, _NONE),
             database_aliases=frozenset(ids.keys() - known.keys()),
@@ -815,6 +815,11 @@ def drop_routine(transaction: Transaction, routine: Routine) -> None:
     """Delete the record of a function or procedure, and nothing else."""
     transaction.delete(routine_record_key(routine.id, transaction.database))
     mark_changed(transaction, routine.schema)
+
+
+def _with_locale(additions: Additions, databases: Iterable[Database], own: DatabaseId) -> Additions:
+    rules = next((each.locale.rules for each in databases if each.id == own), DEFAULT_COLLATION.rules)
+    return additions if rules == DEFAULT_COLLATION.rules else replace(additions, default=rules)
 
 
 def put_additions(transaction: Transaction, additions: Additions) -> None:

@@ -16,7 +16,7 @@
 | column      | name, type (as below), slot; not_null (default: false), default, identity, missing (a record of one  |
 |             | value, see `records`; default: NULL), generated;             sequence (a copy), or only the counter   |
 |             | and first_number (default: 1) of a usual one (`_usual_sequence`). Tables that are older than         |
-|             | sequences have only these; collation                                                                 |
+|             | sequences have only these                                                                            |
 | primary key | name, columns (positions)                                                                            |
 | check       | name, condition                                                                                      |
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
@@ -69,6 +69,7 @@ from mynode.relation.schema import (
     Identity,
     Index,
     KeyColumn,
+    Locale,
     OnCommit,
     Partition,
     Partitioning,
@@ -87,6 +88,7 @@ from mynode.values.casts import MOST
 from mynode.values.types import (
     BIGINT,
     BPCHAR,
+    FIXED_COLLATIONS,
     FLOAT,
     INTEGER,
     INTERVAL,
@@ -103,7 +105,9 @@ from mynode.values.types import (
     collated,
     composite_type,
     enum_type,
+    is_collatable,
     is_composite,
+    keyed,
     multirange_of,
     range_type,
     range_within,
@@ -343,6 +347,8 @@ _DATABASE_OPTIONS: Final = ("connection_limit", "allows_connections", "is_templa
 def encode_database(database: Database) -> bytes:
     """The record of a database, which contains its owner, privileges and options."""
     options = {name: getattr(database, name) for name in _DATABASE_OPTIONS}
+    if database.locale != Locale():
+        options["locale"] = astuple(database.locale)
     encoded: bytes = msgpack.packb({"format": _FORMAT, **_access(database, Database().grants), **options})
     return encoded
 
@@ -351,6 +357,7 @@ def decode_database(record: bytes, number: DatabaseId, name: str) -> Database:
     """The database with this id and name, and the owner, privileges and options of a record."""
     fields = msgpack.unpackb(record)
     options = {name: fields[name] for name in _DATABASE_OPTIONS if name in fields}
+    options["locale"] = Locale(*fields.get("locale", ()))
     return Database(number, name, **_decode_access(fields, Database().grants), **options)
 
 
@@ -394,18 +401,22 @@ def _encode_column(column: Column, table: RelationKey) -> _Fields:
             "first_number": sequence and sequence == usual and sequence.first != 1 and sequence.first,
             "sequence": sequence and sequence != usual and _sequence_fields(sequence),
             "generated": column.generated,
-            "collation": column.collation,
-            "spaces": BPCHAR in column.type.parts() and not column.drops_spaces,
+            "spaces": BPCHAR in uncollated(column.type).parts() and not column.drops_spaces,
         },
         required=("slot",),
     )
+
+
+def _with_older_collation(type_: SqlType, name: str | None) -> SqlType:
+    """Before 0.4.0, "C" and its aliases were a field of the column, and any type could have them."""
+    return collated(type_, FIXED_COLLATIONS[name]) if name in FIXED_COLLATIONS and is_collatable(type_) else type_
 
 
 def _decode_column(fields: _Fields, table: RelationKey) -> Column:
     identity, missing = fields.get("identity"), fields.get("missing")
     column = Column(
         fields["name"],
-        _decode_type(fields["type"]),
+        _with_older_collation(_decode_type(fields["type"]), fields.get("collation")),
         fields.get("not_null", False),
         fields["slot"],
         fields.get("default"),
@@ -414,9 +425,8 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
         None if missing is None else decode_record(missing)[0],
         fields.get("comment"),
         fields.get("generated"),
-        fields.get("collation"),
     )
-    if "spaces" not in fields and BPCHAR in column.type.parts():
+    if "spaces" not in fields and BPCHAR in uncollated(column.type).parts():
         column = replace(column, drops_spaces=True)
     if "domain" in fields:
         column = replace(column, domain=_decode_user_type(fields["domain"]))
@@ -477,7 +487,8 @@ _TYPES: Final = {"INTEGER": BIGINT, "FLOAT": FLOAT, "BPCHAR": BPCHAR}
 def _encode_type(type_: SqlType) -> str | _Fields:
     single = type_.element or type_
     if type_.collation is not None:
-        return {"collation": tuple(type_.collation), "of": _encode_type(uncollated(type_))}
+        kind = "collation" if type_.is_keyed else "unkeyed"
+        return {kind: type_.collation[:2], "of": _encode_type(uncollated(type_))}
     slots = {} if single.slots == tuple(range(len(single.slots))) else {"slots": single.slots}
     if single.category is Category.ENUM:
         fields = {field: getattr(single, field) for field in ("name", "oid", "array_oid", "labels")}
@@ -503,7 +514,9 @@ def _encode_type(type_: SqlType) -> str | _Fields:
 def _decode_type(text: str | _Fields) -> SqlType:
     if not isinstance(text, str):
         if "collation" in text:
-            return collated(_decode_type(text["of"]), Collating(*text["collation"]))
+            return keyed(_decode_type(text["of"]), Collating(*text["collation"]))
+        if "unkeyed" in text:
+            return collated(_decode_type(text["of"]), Collating(*text["unkeyed"]))
         if "composite" in text:
             name, oid, array_oid, entries = text["composite"]
             fields = tuple((field, _decode_type(each)) for field, each in entries)

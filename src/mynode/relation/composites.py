@@ -17,7 +17,7 @@ from mynode.values.packing import pack, unpack_value
 from mynode.values.padding import for_parts, spelled, with_spaces
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import BPCHAR, Row, SqlType, Value, has_rows
+from mynode.values.types import BPCHAR, Row, SqlType, Value, has_rows, uncollated
 
 
 def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Callable[[Row], Row] | None:
@@ -30,7 +30,11 @@ def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Call
 
 def _step(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callable[[Value], Value]:
     of_rows, change = partial(convert, column.type), spelled if convert is packed else with_spaces
-    of_texts = None if column.drops_spaces else for_parts(column.type, lambda each: change if each is BPCHAR else None)
+    of_texts = (
+        None
+        if column.drops_spaces
+        else for_parts(uncollated(column.type), lambda each: change if each is BPCHAR else None)
+    )
     if of_texts is None:
         return of_rows
     if convert is packed:

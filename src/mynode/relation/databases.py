@@ -85,7 +85,7 @@ def is_empty(catalog: Catalog) -> bool:
     objects = (catalog.tables, catalog.views, catalog.sequences, catalog.routines, catalog.internal_tables)
     return (
         lasting == {PUBLIC: FIRST_SCHEMA}
-        and not (catalog.additions or catalog.here.default_grants)
+        and not (catalog.additions.all() or catalog.here.default_grants)
         and all(is_temporary(each.schema) for kind in objects for each in kind.values())
     )
 

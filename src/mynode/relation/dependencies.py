@@ -210,7 +210,7 @@ def _needs_of_type(type_: SqlType, domain: UserType | None) -> Iterator[Need]:
         yield Use(domain.oid)
     elif single.oid >= FIRST_OID or extension_of(single):
         yield Use(single.oid)
-    if type_.collation is not None:
+    if type_.collation is not None and type_.collation.oid >= FIRST_OID:
         yield Use(type_.collation.oid)
 
 

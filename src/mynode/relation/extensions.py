@@ -14,6 +14,7 @@ import msgspec
 
 from mynode.base.frozen import Frozen
 from mynode.relation.roles import SUPERUSER_ID
+from mynode.values.types import Collating
 
 
 class Extension(Frozen):
@@ -71,6 +72,7 @@ class Collation(Frozen):
         id: its oid.
         provider, locale: `c` for libc or `i` for ICU, and the locale as it was written. They are kept for dumps.
         rules: how texts are compared; see `values.late.collations`.
+        ctype: for libc, the locale that decides the case of letters, if it is another one.
     """
 
     id: int
@@ -81,21 +83,32 @@ class Collation(Frozen):
     rules: str = "d"
     owner: int = SUPERUSER_ID
     comment: str | None = None
+    ctype: str | None = None
+
+    @property
+    def is_deterministic(self) -> bool:
+        """Whether only identical texts are equal."""
+        return Collating(self.id, self.rules).is_deterministic
 
 
 Added: TypeAlias = Extension | Dictionary | Configuration | Collation
 
 
 class Additions(Frozen):
-    """What a database has beyond the built-in objects, each in the order of creation."""
+    """What a database has beyond the built-in objects, each in the order of creation.
+
+    Attributes:
+        default: the rules of its default collation, if it has a locale. They are a copy from its own record.
+    """
 
     extensions: tuple[Extension, ...] = ()
     dictionaries: tuple[Dictionary, ...] = ()
     configurations: tuple[Configuration, ...] = ()
     collations: tuple[Collation, ...] = ()
+    default: str | None = None
 
     def __bool__(self) -> bool:
-        return bool(self.extensions or self.dictionaries or self.configurations or self.collations)
+        return bool(self.extensions or self.dictionaries or self.configurations or self.collations or self.default)
 
     def all(self) -> tuple[Added, ...]:
         """The objects of all kinds."""
@@ -104,7 +117,8 @@ class Additions(Frozen):
     def changed(self, change: Callable[[Any], Any]) -> Additions:
         """With `change` applied to each object, which returns the new one, or None to drop it."""
         kinds = self.extensions, self.dictionaries, self.configurations, self.collations
-        return Additions(*(tuple(filter(None, map(change, objects))) for objects in kinds))
+        extensions, dictionaries, configurations, collations = (tuple(filter(None, map(change, of))) for of in kinds)
+        return Additions(extensions, dictionaries, configurations, collations, self.default)
 
     def extension(self, name: str) -> Extension | None:
         """The extension with this name, if it is installed."""

@@ -29,7 +29,8 @@ from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.nans import canonical
-from mynode.values.types import Row, Value, holds_nan
+from mynode.values.text import parse_text
+from mynode.values.types import Row, SqlType, Value, holds_nan, holds_the_same, uncollated
 
 if TYPE_CHECKING:
     from mynode.relation import needles
@@ -58,6 +59,27 @@ def _picker(table: Table, ordinals: Sequence[int]) -> Callable[[Row], Row]:
     return lambda row: tuple(map(canonical, pick(row)))
 
 
+def can_refer(child: SqlType, parent: SqlType) -> bool:
+    """Whether a column of this type can refer to one of that type. Both must agree on which values are equal."""
+    if all(each.collation is None or each.collation.is_deterministic for each in (child, parent)):
+        return holds_the_same(uncollated(child), uncollated(parent))
+    return holds_the_same(child, parent)
+
+
+def _recoder(sources: Sequence[SqlType], targets: Sequence[SqlType]) -> Callable[[Row], Row] | None:
+    """Converts between texts with different deterministic collations. None if both have the same form."""
+    types = [
+        new if old is not new and (old.is_keyed or new.is_keyed) else None
+        for old, new in zip(sources, targets, strict=False)
+    ]
+    if not any(types):
+        return None
+    return lambda values: tuple(
+        value if value is None or type_ is None else parse_text(str(value), type_)
+        for value, type_ in zip(values, types, strict=True)
+    )
+
+
 class Reference:
     """One foreign key with the tables at both ends.
 
@@ -67,8 +89,8 @@ class Reference:
     """
 
     __slots__ = (
-        "_in_child", "_in_parent", "_index", "_key_order", "_path", "child", "child_columns", "foreign_key", "parent",
-        "parent_columns",
+        "_as_in_child", "_in_child", "_in_parent", "_index", "_key_order", "_path", "child", "child_columns",
+        "foreign_key", "parent", "parent_columns",
     )  # fmt: skip
 
     def __init__(self, foreign_key: ForeignKey, child: TableRows, parent: TableRows) -> None:
@@ -79,6 +101,12 @@ class Reference:
         ordinals = [parent.table.ordinal_of(name) for name in foreign_key.referenced]
         self.parent_columns = tuple(ordinal for ordinal in ordinals if ordinal is not None)
         self._in_child = _picker(child.table, self.child_columns)
+        own = [child.table.columns[ordinal].type.base for ordinal in self.child_columns]
+        others = [parent.table.columns[ordinal].type.base for ordinal in self.parent_columns]
+        self._as_in_child = _recoder(others, own)
+        if (as_in_parent := _recoder(own, others)) is not None:
+            pick = self._in_child
+            self._in_child = lambda row: as_in_parent(pick(row))
         self._in_parent = _picker(parent.table, self.parent_columns)
         self._key_order, self._index = self._unique_key()
         self._path = self._best_path()
@@ -221,7 +249,8 @@ class Reference:
         encode = path.encoder()
         for values in wanted:
             pause_if_due()
-            prefix = encode([values[number] for number in order])
+            own = values if self._as_in_child is None else self._as_in_child(values)
+            prefix = encode([own[number] for number in order])
             yield from self._matching(path.rows_with(transaction, prefix, ahead=_AHEAD), {values: wanted[values]})
 
     def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:
@@ -229,7 +258,8 @@ class Reference:
         rows, values_of = self.child, self._in_child
         search = transaction.for_search_in(rows.low, rows.high, self._among(wanted))
         decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
-        columns = ((ordinal, (each[at] for each in wanted)) for at, ordinal in enumerate(self.child_columns))
+        own = wanted if self._as_in_child is None else list(map(self._as_in_child, wanted))
+        columns = ((ordinal, (each[at] for each in own)) for at, ordinal in enumerate(self.child_columns))
         decoder = decoder.searching(lambda: needles.search(rows.table, columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
         for keys, batch in runs:

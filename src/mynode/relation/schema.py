@@ -19,7 +19,7 @@ from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants,
 from mynode.relation.routines import FIRST_OID as FIRST_OID
 from mynode.relation.routines import Trigger
 from mynode.values.rules import Rules
-from mynode.values.types import BPCHAR, SqlType, Value, has_rows, record_of
+from mynode.values.types import BPCHAR, DEFAULT_COLLATION, SqlType, Value, has_rows, record_of, uncollated
 
 NO_ID = 0
 """The id of a table, index or sequence that is not in the catalog yet."""
@@ -110,7 +110,7 @@ class Sequence(Frozen):
 
 
 def _has_no_length(type_: SqlType) -> bool:
-    return (type_.element or type_) is BPCHAR
+    return uncollated(type_.element or type_) is BPCHAR
 
 
 class Column(Frozen):
@@ -125,7 +125,6 @@ class Column(Frozen):
         identity: set if the column takes a number from `sequence` where no value is given.
         missing: the column's value in rows that were written before the column was added.
         comment: set by COMMENT ON.
-        collation: "C" or an alias of it, for programs that read the schema. Other collations are a part of `type`.
         drops_spaces: a `bpchar` without a length loses its trailing spaces, because the column is older than 0.4.0.
     """
 
@@ -139,7 +138,6 @@ class Column(Frozen):
     missing: Value = None
     comment: str | None = None
     generated: str | None = None
-    collation: str | None = None
     domain: UserType | None = None
     drops_spaces: bool = False
 
@@ -669,6 +667,15 @@ class Schema(Frozen):
         return FIRST_OID + self.id if self.id else _PUBLIC_OID
 
 
+class Locale(Frozen):
+    """The locales of a database as they were written, and the rules of its default collation that follow from them."""
+
+    collate: str = "C"
+    ctype: str = "C.UTF-8"
+    icu: str | None = None
+    rules: str = DEFAULT_COLLATION.rules
+
+
 class Database(Frozen):
     """A database. By default, everybody can connect. A `connection_limit` of -1 means none."""
 
@@ -680,6 +687,7 @@ class Database(Frozen):
     connection_limit: int = -1
     allows_connections: bool = True
     is_template: bool = False
+    locale: Locale = Locale()
 
 
 FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))

@@ -26,6 +26,7 @@ from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
 from mynode.session.backends import Backend
 from mynode.session.setting_values import Integer, read_boolean
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.privileges import current_role, database_named, denied, has_privilege, is_member, role_named
 from mynode.sql.functions.backends import check_may_signal
 from mynode.sql.functions.sleeping import Sleep
@@ -37,7 +38,7 @@ LEAVING_S: Final = 5.0
 _POLL_S: Final = 0.05
 _LIMIT: Final = Integer("", -1, MAX_INTEGER)
 _UTF8: Final = ("utf8", "utf-8", "unicode", "6")
-_SORT_ORDERS: Final = ("lc_collate", "locale", "icu_locale")
+_OF_LOCALES: Final = ("lc_collate", "lc_ctype", "locale", "locale_provider", "icu_locale")
 
 
 def change_databases(
@@ -65,7 +66,7 @@ def _create(transaction: Transaction, change: ast.CreateDatabase, catalog: Catal
         raise InsufficientPrivilegeError(
             "permission denied to create database", hint="This needs the CREATEDB attribute."
         )
-    template, notices = "template1", tuple[Notice, ...]()
+    template, locales = "template1", dict[str, str]()
     for option in change.options:
         match option.name, option.value:
             case "owner", str(name):
@@ -74,20 +75,23 @@ def _create(transaction: Transaction, change: ast.CreateDatabase, catalog: Catal
                 template = name
             case "encoding", str(name) if name.lower() not in _UTF8:
                 raise FeatureNotSupportedError("an encoding other than UTF8 is not supported", position=option.position)
-            case kind, str(name) if kind in _SORT_ORDERS and name.partition(".")[0] not in ("C", "POSIX"):
-                notices = (Notice(f'the locale "{name}" has no effect: texts sort by code points', "01000", "WARNING"),)
+            case kind, str(name) if kind in _OF_LOCALES:
+                locales[kind] = name
     if not is_member(catalog, role, owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-    _check_template(transaction, template, catalog)
+    locale = _template(transaction, template, catalog).locale
+    locale = collations.locale_of(locales, locale) if locales else locale
     move_old_defaults(transaction)
-    create_database(transaction, _with_options(Database(name=change.name, owner=owner.id), change.options))
-    return Completion("CREATE DATABASE", -1, notices=notices)
+    create_database(
+        transaction, _with_options(Database(name=change.name, owner=owner.id, locale=locale), change.options)
+    )
+    return Completion("CREATE DATABASE", -1)
 
 
-def _check_template(transaction: Transaction, name: str, catalog: Catalog) -> None:
+def _template(transaction: Transaction, name: str, catalog: Catalog) -> Database:
     """A new database is empty, so its template must be empty too. An alias stands for an empty one."""
     if is_alias(name, find_database(transaction, name)):
-        return
+        return Database()
     template = database_named(catalog, name)
     if not (template.is_template or has_privilege(catalog, current_role(catalog), template, OWNERSHIP)):
         raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')
@@ -96,6 +100,7 @@ def _check_template(transaction: Transaction, name: str, catalog: Catalog) -> No
             f'copying a database is not supported yet, and the template "{name}" is not empty',
             hint="Use TEMPLATE template0, and load a dump of the template if you need its objects.",
         )
+    return template
 
 
 def _with_options(database: Database, options: Iterable[ast.DatabaseOption]) -> Database:

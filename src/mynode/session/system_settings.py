@@ -26,6 +26,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, mark_changed
 from mynode.relation.defaults import SYSTEM, change_default, defaults_for
 from mynode.relation.roles import Identity, id_of, identity
+from mynode.relation.schema import Locale
 from mynode.session.api import Completion
 from mynode.session.setting_values import Integer
 from mynode.session.settings import (
@@ -64,6 +65,8 @@ def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database
     found: dict[str, str] = {}
     if (retention := _shown_retention(view)) != str(RETENTION_ENTRIES):
         found[HISTORY_RETENTION] = retention
+    if (here := catalog.database_named(database)) is not None and here.locale != Locale():
+        found |= {"lc_collate": here.locale.collate, "lc_ctype": here.locale.ctype}
     for name, text in stored.items():
         with suppress(SqlError):
             if name == ROLE and text != NO_ROLE:

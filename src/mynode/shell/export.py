@@ -100,9 +100,11 @@ _ADDITIONS: Final = (
     WHERE cfgnamespace <> 'pg_catalog'::regnamespace GROUP BY mapcfg, alias ORDER BY mapcfg, alias""",
 )
 """Extensions and text search objects."""
-_COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, LOCALE = %L, DETERMINISTIC = %s)',
+_COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, %s, DETERMINISTIC = %s)',
         collnamespace::regnamespace, collname, CASE collprovider WHEN 'i' THEN 'icu' ELSE 'libc' END,
-        coalesce(colliculocale, collcollate), collisdeterministic::text)
+        CASE WHEN collctype <> collcollate THEN format('LC_COLLATE = %L, LC_CTYPE = %L', collcollate, collctype)
+            ELSE format('LOCALE = %L', coalesce(colliculocale, collcollate)) END,
+        collisdeterministic::text)
     FROM pg_collation WHERE collnamespace <> 'pg_catalog'::regnamespace ORDER BY oid"""
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,
         (SELECT string_agg(quote_literal(enumlabel), ', ' ORDER BY enumsortorder) FROM pg_enum WHERE enumtypid = t.oid))

@@ -24,6 +24,7 @@ from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import binding, loaded
+from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import (
     CALLED,
     collations,
@@ -64,7 +65,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
-from mynode.values.types import JSON, TEXT, Row, SqlType, is_composite, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
 
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
@@ -273,7 +274,7 @@ def plan_statement(
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
         uses=_uses(tables, may_insert=not only_explains and not isinstance(node, plan.SchemaPlan)),
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
-        column_types=tuple(_in_routines(each) for each in wholes),
+        column_types=tuple(map(_in_routines, wholes)),
         as_values=_for_columns(wholes, lambda whole: for_parts(whole, reader)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
@@ -396,7 +397,8 @@ def _with_notices(execute: Execute, notices: tuple[Notice, ...], *, reads_catalo
 
 
 def _in_routines(whole: SqlType) -> SqlType:
-    return whole if (whole.domain or whole.modifier != -1) and not whole.collation else uncollated(whole.base)
+    is_whole = (whole.domain or whole.modifier != -1 or has_rows(whole)) and not whole.is_keyed
+    return collated(whole if is_whole else uncollated(whole.base), implicit(whole.collation))
 
 
 def _for_clients(column: PlanColumn) -> SqlType:

@@ -21,7 +21,7 @@ from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.intervals import Interval
 from mynode.values.nans import canonical
-from mynode.values.padding import Padded, spelled
+from mynode.values.padding import spelled
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 from mynode.values.types import CITEXT, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
@@ -229,7 +229,7 @@ def exact(value: object) -> Hashable:
     """
     match value:
         case str() | int() | None:
-            return spelled(value) if type(value) is Padded else value
+            return (type(value), spelled(value)) if isinstance(value, str) and type(value) is not str else value
         case Decimal() | float():
             return str(value)
         case Interval():

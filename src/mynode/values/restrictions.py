@@ -56,7 +56,9 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
     if target.element is not None:
         change = restriction(target.element, explicit=explicit)
         return change and partial(change_elements, change=change)
-    if target.collation is not None:
+    if not target.modifiers:
+        return None
+    if target.is_keyed:
         restrict, collate = restriction(uncollated(target), explicit=explicit), text_parser(target.base)
         return restrict and (
             lambda value: value if restrict(value.text) is value.text else collate(str(restrict(value.text)))

@@ -7,8 +7,9 @@ function returns the same. So each records the versions of the rules that it use
 |-----------------------|----------------------------------------|-------------------------------------------------|
 | `functions`           | a number                               | a release that changes any other result         |
 | `regular expressions` | a number                               | a release                                       |
-| `texts of types`      | a number                               | a release that changes how CHAR, REAL or a      |
-|                       |                                        | collation is written or changes case            |
+| `texts of types`      | a number                               | a release that changes how CHAR or REAL is      |
+|                       |                                        | written                                         |
+| `collations`          | that of ICU                            | a release, which requires one version of icu4py |
 | `stemmers`            | that of the library                    | a release                                       |
 | `time zones: NAME`    | a checksum of the zone                 | a release, which requires one version of tzdata |
 | `time zones`          | a checksum of all zones                | the same                                        |
@@ -16,8 +17,9 @@ function returns the same. So each records the versions of the rules that it use
 | `mathematics`         | a checksum of some results             | the machine's C library                         |
 
 A release that changes a result must change a version here. It should prefer a narrow subject, because during a rolling
-upgrade only some nodes can write to the tables that depend on it. Cases of letters and sort keys have no version: the
-keys of rows depend on them, so they never change (`portions.CASED`, `late.collations`).
+upgrade only some nodes can write to the tables that depend on it. The keys of rows depend on the cases of letters for
+CITEXT, so these never change (`portions.CASED`). They also depend on nondeterministic collations: a release with
+another ICU must keep their keys, as `late.older_collations` does, or rewrite their tables.
 """
 
 from __future__ import annotations
@@ -38,6 +40,7 @@ type Rules = tuple[tuple[str, str], ...]
 FUNCTIONS: Final = "functions"
 REGULAR_EXPRESSIONS: Final = "regular expressions"
 TEXTS_OF_TYPES: Final = "texts of types"
+COLLATIONS: Final = "collations"
 STEMMERS: Final = "stemmers"
 TIME_ZONES: Final = "time zones"
 UNICODE: Final = "Unicode"
@@ -59,6 +62,7 @@ _VERSIONS: Final[dict[str, Callable[[], str]]] = {
     FUNCTIONS: lambda: "1",
     REGULAR_EXPRESSIONS: lambda: "1",
     TEXTS_OF_TYPES: lambda: "1",
+    COLLATIONS: lambda: "78.3",
     STEMMERS: lambda: "2.2.0",
     TIME_ZONES: checksum_of_zones,
     UNICODE: lambda: unidata_version,

@@ -182,8 +182,8 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
                 kind = "range" if target.multirange else "multirange"
                 raise InvalidTextRepresentationError(f'malformed {kind} literal: "{shortened(text)}"')
             return found
-        if target.element is None and target.collation is not None:
-            return late_types.collator(target.collation.rules)(text)
+        if target.element is None and target.base.collation is not None:
+            return late_types.collator(target.base.collation.rules)(text)
         if target.element is None and is_late_type(target):
             return late_types.PARSERS[target](text)
         if target is RECORD:

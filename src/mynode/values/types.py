@@ -43,7 +43,7 @@ Each type has an array type, `array_of(type)` (see `arrays`).
 
 NULL is None in every type. An expression has the type UNKNOWN until its context decides: in `a = '7'`, the type of `a`.
 
-A *whole type* has modifiers, such as NUMERIC(10, 2), and perhaps a domain. The executor sees only its `base`;
+A *whole type* has modifiers, such as NUMERIC(10, 2), a collation or a domain. The executor sees only its `base`;
 `restrictions` applies the modifiers when a value is stored or cast. `sql.binding.whole_types` follows the whole types.
 
 The numbers (`oid`) are PostgreSQL's, because its clients have them built in.
@@ -162,10 +162,40 @@ class Category(Enum):
 
 
 class Collating(NamedTuple):
-    """What a type knows of its collation. `late.collations` explains the rules."""
+    """What a type knows of its collation. `late.collations` explains the rules.
+
+    Attributes:
+        is_explicit: it comes from COLLATE in the expression, so it overrides those of other operands.
+    """
 
     oid: int
     rules: str
+    is_explicit: bool = False
+
+    @property
+    def is_older(self) -> bool:
+        """Whether a release before 0.4.0 stored it."""
+        return ":" not in self.rules
+
+    @property
+    def is_deterministic(self) -> bool:
+        """Whether only identical texts are equal."""
+        return "d" in self.rules or not self.rules if self.is_older else not self.rules.startswith("n:")
+
+    @property
+    def has_order(self) -> bool:
+        """Whether its order can differ from that of code points."""
+        return not self.rules.startswith("c:C:")
+
+
+C_COLLATION: Final = Collating(950, "c:C:C")
+DEFAULT_COLLATION: Final = Collating(100, "c:C:C.UTF-8")
+"""That of a database without a locale. Its oid stands for the default of any database."""
+FIXED_COLLATIONS: Final = {
+    "C": C_COLLATION,
+    "POSIX": C_COLLATION._replace(oid=951),
+    "ucs_basic": C_COLLATION._replace(oid=12_340),
+}
 
 
 class Domain(NamedTuple):
@@ -193,7 +223,7 @@ class SqlType:
         fields: the names and types of the entries, if this is a row type.
         subtype: the type of the bounds of a range type, or of the ranges of a multirange type.
         multirange: for a range type, the name and both oids of its multirange type.
-        collation: for texts and arrays of them that are not in the order of code points; see `collated`.
+        collation: of a text or an array of texts, unless it is the database's default; see `collated` and `keyed`.
         slots: a number for each label or field, which it keeps when others are added, dropped or renamed. Anonymous
             rows have none.
         origin: for a row type with slots, the oid of its composite type, table or view.
@@ -241,18 +271,23 @@ class SqlType:
 
     @property
     def base(self) -> SqlType:
-        """The type without modifiers and domain. It alone decides how values are computed and compared."""
+        """The type without modifiers, collation and domain. It alone decides how values are computed and compared."""
         return self.unmodified or self
 
     @property
     def plain(self) -> SqlType:
-        """The type without its domain, but with its modifiers. Clients see this type."""
-        return self if self.domain is None else self.domain.plain
+        """The type without its domain, but with its modifiers and its collation. Clients see this type."""
+        return self if self.domain is None else collated(self.domain.plain, self.collation)
 
     @property
     def identity(self) -> SqlType:
         """The type with its domain, but without other modifiers. It chooses among functions."""
-        return self.base if self.domain is None else self
+        return self.base if self.domain is None else collated(self, self.domain.plain.collation)
+
+    @property
+    def is_keyed(self) -> bool:
+        """Whether its texts carry their sort keys; see `keyed`."""
+        return self.collation is not None and self.base.collation is not None
 
     def parts(self) -> Iterator[SqlType]:
         """The type, or that of its elements, and the types of its fields."""
@@ -272,7 +307,7 @@ class SqlType:
             return (self.modifiers[0] << 16 | self.modifiers[1] & 0x7FF) + _HEADER_BYTES
         if self.base is INTERVAL:
             return self.modifiers[0] << 16 | self.modifiers[1]
-        return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS or self.collation else 0)
+        return self.modifiers[0] + (_HEADER_BYTES if self.base in TEXTS or self.is_keyed else 0)
 
 
 _all_of: Final = attrgetter(*SqlType.__dataclass_fields__)
@@ -405,8 +440,8 @@ def has_rows(type_: SqlType) -> bool:
 
 
 def is_late_type(type_: SqlType) -> bool:
-    """Whether this is one of `LATE_TYPES` or has a collation, or is an array of such a type."""
-    return type_.oid in _LATE_OIDS or type_.collation is not None
+    """Whether this is one of `LATE_TYPES` or is `keyed`, or is an array of such a type."""
+    return type_.oid in _LATE_OIDS or type_.is_keyed
 
 
 def extension_of(type_: SqlType) -> str | None:
@@ -644,7 +679,9 @@ def array_of(element: SqlType) -> SqlType | None:
     if element.domain is not None:
         return _array_of_domain(element, element.domain)
     if element.collation is not None:
-        return collated(TEXT_ARRAY, element.collation)
+        own = element.base.collation
+        array = array_of(uncollated(element)) if own is None else keyed(TEXT_ARRAY, own)
+        return array and collated(array, element.collation)
     if element.fields and element.unmodified is not None:
         return (base := array_of(element.base)) and with_whole_parts(base, (element,))
     if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
@@ -682,24 +719,53 @@ def with_whole_parts(base: SqlType, wholes: tuple[SqlType, ...]) -> SqlType:
 
 def _array_of_domain(element: SqlType, domain: Domain) -> SqlType | None:
     plain = array_of(domain.plain)
-    return plain and replace(domain_type(f"{domain.name}[]", domain.array_oid, 0, plain), element=element)
+    whole = plain and domain_type(f"{domain.name}[]", domain.array_oid, 0, plain)
+    return whole and replace(whole, element=element, collation=element.collation)
 
 
 # --- collations ------------------------------------------------------------------------------------------------------
 
 
+def is_collatable(type_: SqlType) -> bool:
+    """Whether values of this type have a collation."""
+    single = (type_.element or type_).base
+    return single is TEXT or single is VARCHAR or single in _COLLATABLE or single.collation is not None
+
+
+_COLLATABLE: Final = frozenset((BPCHAR, NAME, CITEXT))
+
+
+def collated(whole: SqlType, collation: Collating | None) -> SqlType:
+    """The whole type with another collation. Its base, and so its values, stay the same."""
+    return whole if whole.collation == collation else _collated(whole, collation or whole.base.collation)
+
+
+@lru_cache(_KEPT_RECORDS)
+def _collated(whole: SqlType, collation: Collating | None) -> SqlType:
+    base, element = whole.base, whole.element and collated(whole.element, collation)
+    new = replace(whole, unmodified=base, element=element, collation=collation)
+    return base if replace(new, unmodified=None) == base else new
+
+
 @interned
-def collated(plain: SqlType, collation: Collating) -> SqlType:
-    """TEXT, a VARCHAR or TEXT[] with a collation. Clients see the plain type; the base of a VARCHAR is TEXT."""
-    text = None if plain is TEXT else collated(TEXT, collation)
+def keyed(plain: SqlType, collation: Collating) -> SqlType:
+    """TEXT, a VARCHAR or TEXT[] whose texts carry their sort keys, so that Python compares them by this collation.
+
+    This is another base type; that of a VARCHAR is TEXT. Clients see the plain type.
+    """
+    text = None if plain is TEXT else keyed(TEXT, collation)
     if plain.element is not None:
         return replace(plain, element=text, collation=collation)
     return replace(plain, category=Category.OTHER, preferred=False, unmodified=text, collation=collation)
 
 
 def uncollated(type_: SqlType) -> SqlType:
-    """The inverse of `collated`. Other types stay as they are."""
-    return type_ if type_.collation is None else type_from_text(type_.name) or unreachable(f"{type_} is a text type")
+    """The inverse of `collated` and `keyed`. Other types stay as they are."""
+    if not type_.is_keyed:
+        return collated(type_, None)
+    return type_from_text((type_.domain.plain if type_.domain else type_).name) or unreachable(
+        f"{type_} is a text type"
+    )
 
 
 # --- ranges ----------------------------------------------------------------------------------------------------------

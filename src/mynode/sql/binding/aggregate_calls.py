@@ -14,7 +14,8 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.sql.binding.arrays import boxed
-from mynode.sql.binding.late import routines
+from mynode.sql.binding.collating import has_collations, in_order, without_order
+from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded
@@ -55,10 +56,13 @@ def finished(aggregate: Aggregate, result: Expression) -> Expression:
 
 def sort_keys(node: ast.FunctionCall, values: Sequence[Expression]) -> tuple[SortKey, ...]:
     """The keys of the call's ORDER BY, given its bound expressions."""
-    return tuple(
-        SortKey(value, item.descending, item.descending if item.nulls_first is None else item.nulls_first)
-        for value, item in zip(values, node.order_by, strict=True)
-    )
+    return tuple(map(sort_key, values, node.order_by, strict=True))
+
+
+def sort_key(value: Expression, item: ast.OrderItem) -> SortKey:
+    """The key for an item of any ORDER BY, given its bound expression."""
+    nulls_first = item.descending if item.nulls_first is None else item.nulls_first
+    return SortKey(in_order(value, item.position), item.descending, nulls_first)
 
 
 def aggregate_call(
@@ -104,6 +108,7 @@ def aggregate_call(
     if aggregate.takes_nulls:
         argument = boxed(argument)
     call = AggregateCall(aggregate, argument, node.distinct, filter_, second, keys)
+    call = collations.extreme(call, node.position) if node.name in ("min", "max") and has_collations(given) else call
     return _distinct_in_order(call, written, given, node) if node.distinct else call
 
 
@@ -126,18 +131,19 @@ def _distinct_in_order(
     """
     with_cast = dict(zip(written, arguments, strict=False))
     call = replace(call, order=tuple(replace(key, value=with_cast.get(key.value, key.value)) for key in call.order))
-    for key, item in zip(call.order, node.order_by, strict=True):
-        if key.value not in arguments:
+    named = [with_cast.get(value := without_order(key.value), value) for key in call.order]
+    for value, item in zip(named, node.order_by, strict=True):
+        if value not in arguments:
             raise InvalidColumnReferenceError(
                 "in an aggregate with DISTINCT, ORDER BY expressions must appear in argument list",
                 position=item.position,
             )
     if not call.aggregate.keeps_values:
         return call
-    named = [key.value for key in call.order]
     rest = [argument for argument in arguments if argument not in named and not isinstance(argument, Constant)]
     return replace(
-        call, order=(*call.order, *(SortKey(argument, descending=False, nulls_first=False) for argument in rest))
+        call,
+        order=(*call.order, *(SortKey(in_order(argument), descending=False, nulls_first=False) for argument in rest)),
     )
 
 

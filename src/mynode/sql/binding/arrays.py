@@ -12,8 +12,10 @@ from mynode.base.sql_errors import (
     UndefinedFunctionError,
 )
 from mynode.sql import plan
-from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type
+from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type, with_collation_of
+from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.documents import part_of_document
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
@@ -66,7 +68,7 @@ def array_value(
         )
     if wanted is RECORD_ARRAY and any(part.type is not UNKNOWN for part in parts):
         wanted = None
-    parts = beside_regtypes(parts)
+    parts = beside_regtypes(calls.agreed(parts))
     of_arrays = any(part.type.element is not None for part in parts)
     common = wanted if wanted is not None else common_type([part.type for part in parts], "ARRAY", position)
     array = array_of(common)
@@ -136,8 +138,12 @@ def compared_with_array(
         array = calls.coerced(array, _array_for(own.arguments[1].type, node), CastLevel.IMPLICIT, node.position)
         return Call(quantified_by(own.function, with_all=with_all), (own.arguments[0], array))
     left = as_regtype(left) if sample.type in (REGTYPE, OID) else left
+    sample = with_collation_of(array, sample)
     left, sample = calls.for_operator(symbol, (left, sample))
+    if is_collated := has_collations((left, sample)):
+        left, sample = collations.operands_of(symbol, (left, sample), node.position)
     function = resolve_operator(symbol, (left.type, sample.type), node.position, calls.search(()))
+    function = collations.function_for(function, (left, sample), node.position) if is_collated else function
     if function.result is not BOOLEAN:
         raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
     wanted = _array_for(function.parameters[1], node)

@@ -39,7 +39,16 @@ from mynode.sql.binding.aggregate_calls import (
     grouping_call,
 )
 from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
-from mynode.sql.binding.coercion import TYPE_OF, TYPE_OF_FIRST, as_bits, assignment_mismatch, coerce, failing_late
+from mynode.sql.binding.coercion import (
+    TYPE_OF,
+    TYPE_OF_FIRST,
+    as_bits,
+    assignment_mismatch,
+    coerce,
+    failing_late,
+    with_collation_of,
+)
+from mynode.sql.binding.collating import may_need_keys
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
@@ -74,7 +83,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.whole_types import declared, returning, shared, whole_of, whole_type
+from mynode.sql.binding.whole_types import collation_of, declared, returning, shared, whole_of, whole_type
 from mynode.sql.functions.aggregates import ORDERED_SETS
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
@@ -120,14 +129,14 @@ from mynode.values.types import (
     RECORD_ARRAY,
     REGTYPE,
     TEXT,
-    TEXTS,
     UNKNOWN,
-    VARCHAR,
     VOID,
     Category,
     ObjectId,
     SqlType,
+    collated,
     has_rows,
+    is_collatable,
 )
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
@@ -185,7 +194,7 @@ class Binder:
     """
 
     __slots__ = (
-        "_calls", "_ids", "_outer", "_parameters",
+        "_calls", "_ids", "_needs_keys", "_outer", "_parameters",
         "_plan_query", "_previous", "_results", "_scope", "_unordered",
         "aggregates_in", "allows_windows", "bare_columns", "direct_arguments", "groupings", "in_aggregate",
         "outer_calls", "windows",
@@ -204,8 +213,9 @@ class Binder:
         self._parameters = parameters
         self._calls = TypedCalls(parameters) if current_notes() is None else _DefinitionCalls(parameters)
         self._ids = ids
+        self._needs_keys = may_need_keys()
         self.in_aggregate = False
-        self._previous = PreviousValue(0, UNKNOWN)
+        self._previous: Expression = PreviousValue(0, UNKNOWN)
         self._unordered: ast.Expression | None = None
         self._plan_query = plan_query
         self._outer = outer
@@ -237,6 +247,7 @@ class Binder:
         """The bound expression. Its type can still be UNKNOWN, for a literal like 'a', a parameter or NULL."""
         pause_if_due()
         notes, bound = current_notes(), self._bound(node)
+        bound = collations.settled(bound) if self._needs_keys else bound
         self._ids.repetitions.count(bound, node.position)
         return bound if notes is None else notes.add(node, bound)
 
@@ -277,7 +288,7 @@ class Binder:
             case ast.Case():
                 return self._case(node)
             case ast.Collate():
-                return self.collated(self.bind(node.operand), node.collation)
+                return collations.with_name(self.bind(node.operand), node.collation, self.settled)
             case ast.FunctionCall():
                 return self._call(node)
             case ast.RowValue():
@@ -304,6 +315,10 @@ class Binder:
     def settled(self, bound: Expression) -> Expression:
         """The expression, with TEXT instead of an UNKNOWN type."""
         return self._calls.coerced(bound, TEXT, CastLevel.IMPLICIT, 0) if bound.type is UNKNOWN else bound
+
+    def of_column(self, value: Expression) -> Expression:
+        """A column that `*` stands for, as `bind` would return it."""
+        return collations.settled(value) if self._needs_keys else value
 
     def condition(self, node: ast.Expression, construct: str) -> Expression:
         """The bound expression as a BOOLEAN.
@@ -532,7 +547,7 @@ class Binder:
         parts: list[Expression] = []
         for part in node.parts:
             parts.append(self.bind(part))
-            self._previous = PreviousValue(chain_id, parts[-1].type)
+            self._previous = with_collation_of(parts[-1], PreviousValue(chain_id, parts[-1].type))
         self._previous = before
         return Chain(chain_id, tuple(parts))
 
@@ -597,6 +612,7 @@ class Binder:
                     continue
                 value, wanted = operand if is_type else CaseValue(case_id, operand.type), self.bind(branch.condition)
                 value = declared(value, whole_type(operand)) if self._calls.may_be_own("=") else value
+                value = with_collation_of(operand, value)
                 conditions.append(self._calls.comparison("=", value, wanted, branch.condition.position))
         otherwise = ast.NullLiteral(node.position) if node.otherwise is None else node.otherwise
         with self._results.conditionally(), failing_late(conditions if operand is None else (operand,)):
@@ -627,20 +643,10 @@ class Binder:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
         domain = domain_named(node.type)
         checked = in_domain(with_attribute_rules(coerced), domain, self._ids, check_condition)
-        checked = declared(checked, whole_of(target, domain))
-        if operand.type.collation and target.base in (TEXT, VARCHAR):
-            return collations.with_collation(self._calls, checked, operand.type.collation)
-        return checked
-
-    def collated(self, bound: Expression, name: ast.CollationName) -> Expression:
-        """`bound COLLATE name`."""
-        if not name.is_of_code_points:
-            wanted = collations.collated_as(TEXT if bound.type in (UNKNOWN, *TEXTS) else bound.type, name)
-            bound = collations.with_collation(self._calls, bound, wanted.collation)
-        elif bound.type.collation:
-            bound = collations.with_collation(self._calls, bound, None)
-        self._calls.collated.append(bound)
-        return bound
+        whole = whole_of(target, domain)
+        if is_collatable(whole) and whole.collation is None:
+            whole = collated(whole, collation_of((operand,)))
+        return declared(checked, whole)
 
     def _array(self, node: ast.ArrayValue, wanted: SqlType | None) -> Expression:
         parts = [
@@ -684,8 +690,9 @@ class Binder:
             case "coalesce":
                 return self._coalesce(node)
             case "greatest" | "least":
-                operands, common = self._same_type(node.arguments, node.name.upper(), node)
-                return returning(Call(choice(node.name, common), operands), shared(map(whole_type, operands), common))
+                operands, _ = self._same_type(node.arguments, node.name.upper(), node)
+                call = self._calls.collated(node.name, operands, node.position, partial(_chosen, node.name))
+                return returning(call, shared(map(whole_type, operands), call.type))
             case "nullif":
                 return null_if(self._calls, list(map(self.bind, node.arguments)), node.position, self._ids.id())
             case "user" if node.is_built_in and not node.arguments:
@@ -694,6 +701,8 @@ class Binder:
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:
                 return self._type_of(self.bind(node.arguments[0]))
+            case "pg_collation_for" if len(node.arguments) == 1:
+                return collations.name_for(self.bind(node.arguments[0]), node.position)
         if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
@@ -879,6 +888,10 @@ class Binder:
     ) -> tuple[tuple[Expression, ...], SqlType]:
         bound = [self.bind(part) for part in nodes]
         return self._calls.same_type(bound, _positions(nodes), construct, node.position)
+
+
+def _chosen(name: str, operands: Sequence[Expression]) -> Call:
+    return Call(choice(name, operands[0].type), tuple(operands))
 
 
 def check_condition(scope: Scope, node: ast.Expression, ids: ColumnIds) -> Expression:

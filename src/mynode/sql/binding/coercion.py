@@ -17,7 +17,7 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded, to_be_shown, unpadded
 from mynode.sql.binding.parameters import ParameterTypes
-from mynode.sql.binding.whole_types import returning
+from mynode.sql.binding.whole_types import collation_of, declared, returning, whole_type
 from mynode.sql.functions.bit_strings import from_integer
 from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
@@ -51,7 +51,9 @@ from mynode.values.types import (
     UNKNOWN,
     Category,
     SqlType,
+    collated,
     has_rows,
+    is_collatable,
     uncollated,
 )
 
@@ -62,6 +64,7 @@ TYPE_OF_FIRST: Final = Function("pg_typeof", (ANY, REGTYPE), REGTYPE, lambda _, 
 _REGTYPE_OF: Final = Function("pg_typeof", (TEXT, REGTYPE), REGTYPE, lambda _, type_: type_)
 """It keeps the call as an argument, because a grouping set can replace that by NULL."""
 _IN_BRANCH: Final = ContextVar("see failing_late", default=False)
+_LEAVES: Final = (Constant, ParameterValue, ColumnValue, OuterValue)
 _LOOKED_UP: Final = frozenset((*REGISTERED, *SEARCH_NAMES))
 
 
@@ -100,15 +103,26 @@ def coerce(
         converted = _converted(expression, target.base, level, parameters)
         restrict = restricting_function(target, explicit=level is CastLevel.EXPLICIT) if target.unmodified else None
         result = converted if converted is None or restrict is None else _call_or_constant(restrict, converted)
-        result = returning(result, target) if isinstance(result, Call) and restrict is not None else result
+        result = (
+            returning(result, collated(target, None)) if isinstance(result, Call) and restrict is not None else result
+        )
     except SqlError as error:
         error.position = error.position or position
         raise
+    if result is not written and isinstance(result, _LEAVES) and is_collatable(target):
+        result = with_collation_of(written, result)
     if parameters.count and isinstance(result, Call) and result is not written:
         parameters.casts.append(result)
     if converted is not None and converted is not written and (notes := current_notes()) is not None:
         notes.add_cast(written, converted)
     return result
+
+
+def with_collation_of(source: Expression, cast: Expression) -> Expression:
+    """The result of a cast with the collation of its operand, unless it has one of its own."""
+    if (collation := collation_of((source,))) is None or (whole := whole_type(cast)).collation is not None:
+        return cast
+    return declared(cast, collated(whole, collation))
 
 
 def as_bits(hexadecimal: Expression) -> Expression:

@@ -251,7 +251,7 @@ class ExpressionPrinter:
             case ast.Collate(operand, name):
                 shown = (
                     quote_identifier(name.name)
-                    if name.is_of_code_points
+                    if name.is_fixed
                     else collations.shown_name(collations.find_collation(name))
                 )
                 return self._enclosed(f"{self._inner(self.piece(operand))} COLLATE {shown}", Shape.OPERATOR)

@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache
+from functools import lru_cache, partial
 
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
 from mynode.sql.binding.bound_trees import bound
+from mynode.sql.binding.collating import unkeyed
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, full_type_name
 from mynode.sql.binding.older_rules import by_older_rules
@@ -26,14 +27,16 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.syntax import ast
-from mynode.values.types import BOOLEAN, Value, array_of, is_composite
+from mynode.values.types import BOOLEAN, Value, array_of, collated, is_composite, uncollated
 
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 
 
 def domain_scope(domain: UserType, ids: ColumnIds) -> Scope:
-    """The scope of a domain's conditions, which has only VALUE."""
-    return Scope((Source(domain.name, (ids.column("value", domain.type.base, nullable=True, declared=domain.type),)),))
+    """The scope of a domain's conditions, which has only VALUE. As in PostgreSQL, it has its base type's collation."""
+    of_base = None if domain.base is None else domain.base.type.collation
+    whole = collated(uncollated(domain.type), domain.type.collation if by_older_rules() else of_base)
+    return Scope((Source(domain.name, (ids.column("value", whole.base, nullable=True, declared=whole),)),))
 
 
 def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: BindCondition) -> Expression:
@@ -41,11 +44,11 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
     if domain.is_array:
         whole = whole_of(array_of(domain.type) or value.type, domain)
         return Call(routines.checking_elements(domain, current_catalog()), (value,), whole)
-    scope = domain_scope(domain, ids)
+    plain = unkeyed(value)
     conditions = [
         substitute(
-            bound(check.condition, lambda tree: bind(scope, tree, ids)),
-            lambda node: value if isinstance(node, ColumnValue) else None,
+            bound(check.condition, partial(_condition, each, ids, bind)),
+            lambda node: plain if isinstance(node, ColumnValue) else None,
         )
         for each in domain.lineage()
         for check in each.checks
@@ -53,6 +56,10 @@ def checked_value(value: Expression, domain: UserType, ids: ColumnIds, bind: Bin
     return Call(
         _enforcing(domain, full_type_name(domain.oid, domain.name)), (value, *conditions), whole_of(domain.type, domain)
     )
+
+
+def _condition(domain: UserType, ids: ColumnIds, bind: BindCondition, tree: ast.Expression) -> Expression:
+    return bind(domain_scope(domain, ids), tree, ids)
 
 
 def with_attribute_rules(value: Expression) -> Expression:

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from contextlib import nullcontext
+from functools import partial
 from itertools import count
 
 from mynode.base.frozen import Frozen
@@ -11,16 +12,19 @@ from mynode.relation.schema import Index, KeyColumn, Table
 from mynode.sql.binding import definition_text
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound, loaded
+from mynode.sql.binding.collating import in_order
 from mynode.sql.binding.column_names import implied_name
+from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
-from mynode.values.types import SqlType
+from mynode.values.types import SqlType, collated
 
 
 class BoundIndex(Frozen):
@@ -37,8 +41,8 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
         keys = tuple(
             ColumnValue(columns[column.ordinal])
             if column.expression is None
-            else bound(column.expression, lambda tree: bind_index_expression(tree, table, columns), table, in_utc=True)
-            for column in index.columns
+            else bound(column.expression, partial(_key, table, columns, _has_order(index, at)), table, in_utc=True)
+            for at, column in enumerate(index.columns)
         )
         text = index.condition
         condition = (
@@ -47,6 +51,17 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
             else bound(text, lambda tree: bind_index_condition(tree, table, columns), table, in_utc=True)
         )
     return BoundIndex(keys, condition)
+
+
+def _has_order(index: Index, ordinal: int) -> bool:
+    operator_class = index.classes[ordinal] if index.classes else None
+    return index.method == "btree" and not (operator_class or "").endswith("_pattern_ops")
+
+
+def _key(table: Table, columns: Sequence[PlanColumn], has_order: bool, tree: ast.Expression) -> Expression:
+    """Texts are in the order of code points, which serves `=` and LIKE, unless the key itself names a collation."""
+    value = bind_index_expression(tree, table, columns)
+    return in_order(value) if has_order and isinstance(tree, ast.Collate) else value
 
 
 def shown_expression(table: Table, text: str, *, pretty: bool = False, as_key: bool = False) -> str:
@@ -72,7 +87,9 @@ def column_types(table: Table, index: Index) -> list[SqlType]:
         return [table.columns[column.ordinal].type for column in index.columns]
     contents = bound_index(table, index, ColumnIds().of_table(table, table.name))
     return [
-        key.type if column.expression is not None else table.columns[column.ordinal].type
+        collated(key.type, implicit(whole_type(key).collation))
+        if column.expression is not None
+        else table.columns[column.ordinal].type
         for key, column in zip(contents.keys, index.columns, strict=True)
     ]
 

@@ -20,15 +20,17 @@ from mynode.base.sql_errors import PrerequisiteStateError, SqlError
 from mynode.mvcc.cluster_version import OLDER_MEMBERS, named_nodes
 from mynode.relation.computed import Compute
 from mynode.relation.schema import Index, Table
+from mynode.sql.binding.collating import SORT_KEY, without_variant
 from mynode.sql.binding.index_expressions import BoundIndex
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.session_context import as_stored
+from mynode.sql.binding.whole_types import collation_of, whole_type
 from mynode.sql.functions.volatility import converts_times
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.values import rules
 from mynode.values.rules import Rules, differing, own_rules
 from mynode.values.time_zones import zone_named
-from mynode.values.types import BPCHAR, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
+from mynode.values.types import BPCHAR, FIXED_COLLATIONS, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
 
 _PATTERNS: Final = (rules.REGULAR_EXPRESSIONS, rules.UNICODE)
 _BY_NAMES: Final = {
@@ -36,12 +38,14 @@ _BY_NAMES: Final = {
     regexp_split_to_array regexp_split_to_table regexp_substr substring like_regex""": _PATTERNS,
     """to_tsvector json_to_tsvector jsonb_to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
     ts_headline ts_lexize""": (rules.STEMMERS, rules.UNICODE),
+    "collate": (rules.COLLATIONS,),
     "initcap normalize parse_ident quote_ident unaccent show_trgm similarity": (rules.UNICODE,),
     """^ acos acosd acosh asin asind asinh atan atan2 atan2d atand atanh cbrt cos cosd cosh cot cotd exp ln log log10
     pow power sin sind sinh tan tand tanh""": (rules.MATHEMATICS,),
 }
 _BY_NAME: Final = {name: subjects for names, subjects in _BY_NAMES.items() for name in names.split()}
 """The subjects that a function, an operator or a word of SQL may need."""
+_FIXED: Final = {each._replace(is_explicit=it) for each in FIXED_COLLATIONS.values() for it in (False, True)}
 _WORDS_OF_ZONES: Final = ("zone", "timezone", "timestamptz", "make_timestamptz", "to_timestamp", "execute")
 """A body is resolved only when it runs, so its words must tell what it may need."""
 _SAME_IN_OLDER_RELEASES: Final = {rules.STEMMERS: "2.2.0", rules.UNICODE: "17.0.0", rules.FUNCTIONS: "1"}
@@ -102,6 +106,10 @@ def _subjects(index: Index, bound: BoundIndex) -> set[str]:
         for node in walk(part):
             if isinstance(node, Call) and node.function.routine is None:
                 found.update(_of_call(node))
+            elif isinstance(node, Call) and (index.searched_with.default or collation_of(node.arguments)):
+                found.add(rules.COLLATIONS)
+            if (collation := whole_type(node).collation) is not None and collation not in _FIXED:
+                found.add(rules.COLLATIONS)  # Older releases stored its sort keys.
     return found
 
 
@@ -118,13 +126,15 @@ def _of_call(call: Call) -> Iterator[str]:
         yield from subjects if function.result is FLOAT else ()
     elif subjects != _PATTERNS or (len(types) > 1 and types[1].category is not Category.NUMBER):
         yield from subjects
+    if name == SORT_KEY or without_variant(name) != name:
+        yield rules.COLLATIONS
     if function.extension == "pg_trgm":
         yield rules.UNICODE
     if converts_times(function, types):
         yield _SESSION
     is_comparison = function.is_operator and name in ("=", "<>", "<", "<=", ">", ">=")
     if not is_comparison and any(
-        part.base is BPCHAR or part.collation is not None or (part.base is REAL and function.result.base in TEXTS)
+        part.base is BPCHAR or (part.base is REAL and function.result.base in TEXTS)
         for type_ in types
         for part in type_.parts()
     ):

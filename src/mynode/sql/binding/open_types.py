@@ -16,6 +16,7 @@ from collections.abc import Sequence
 from dataclasses import replace
 
 from mynode.sql import plan
+from mynode.sql.binding.derivation import as_implicit_type
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -24,7 +25,7 @@ from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.plan.expressions import ColumnValue, Expression, ParameterValue, PlanColumn, is_nullable
 from mynode.sql.plan.parts import nodes
 from mynode.values.casts import CastLevel
-from mynode.values.types import TEXT, UNKNOWN, SqlType
+from mynode.values.types import TEXT, UNKNOWN, SqlType, collated
 
 
 def column_values(node: plan.QueryNode, parameters: ParameterTypes) -> list[Expression]:
@@ -60,9 +61,12 @@ def with_types(
     position: int,
 ) -> plan.QueryNode:
     """The node with columns of these whole types. `values` come from `column_values` and are cast implicitly."""
-    given = [value if whole_type(value) == whole else padded(value) for value, whole in zip(values, types, strict=True)]
+    given = [
+        value if collated(whole_type(value), whole.collation) == whole else padded(value)
+        for value, whole in zip(values, types, strict=True)
+    ]
     if [column.type for column in node.columns] == [each.base for each in types] and given == list(values):
-        return node
+        return declaring(node, types)
     typed = tuple(
         calls.coerced(value, whole.base, CastLevel.IMPLICIT, position)
         for value, whole in zip(given, types, strict=True)
@@ -75,7 +79,23 @@ def with_types(
 
 
 def settled(node: plan.QueryNode, parameters: ParameterTypes, ids: ColumnIds) -> plan.QueryNode:
-    """The node with the type TEXT for all columns whose type is still open."""
+    """The node with the type TEXT for all columns whose type is still open, and with implicit collations."""
+    node = _with_texts(node, parameters, ids)
+    return declaring(node, [as_implicit_type(column.whole_type) for column in node.columns])
+
+
+def declaring(node: plan.QueryNode, types: Sequence[SqlType]) -> plan.QueryNode:
+    """The node with columns that have the collations of these types."""
+    pairs = list(zip(node.columns, types, strict=True))
+    if all(column.whole_type.collation == type_.collation for column, type_ in pairs):
+        return node
+    columns = tuple(replace(column, declared=collated(column.whole_type, type_.collation)) for column, type_ in pairs)
+    if isinstance(node, plan.Project):
+        return replace(node, columns=columns)
+    return plan.Project(node, tuple(map(ColumnValue, node.columns)), columns)
+
+
+def _with_texts(node: plan.QueryNode, parameters: ParameterTypes, ids: ColumnIds) -> plan.QueryNode:
     if all(column.type is not UNKNOWN for column in node.columns):
         return node
     values = column_values(node, parameters)

@@ -9,6 +9,7 @@ aggregate, and outside of it, where GROUP BY checks the columns.
 from __future__ import annotations
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import TYPE_CHECKING
 
 from mynode.base.sql_errors import (
@@ -57,17 +58,19 @@ def ordered_set(binder: Binder, calls: TypedCalls, node: ast.FunctionCall) -> Ex
     with binder.inside_aggregate() as mark:
         filter_ = None if node.filter is None else binder.condition(node.filter, "FILTER")
         with binder.behind_filter(node):
-            order = sort_keys(node, [padded(binder.value(item.expression)) for item in node.order_by])
+            values = [padded(binder.value(item.expression)) for item in node.order_by]
+        order = sort_keys(node, values)
         given = [binder.bind(argument) for argument in node.arguments]
     outside = [binder.value(argument) for argument in node.arguments]
     fixed = tuple(argument for argument in outside if columns_in(argument))
     binder.direct_arguments.update(dict.fromkeys(fixed, node.position))
+    plain = [replace(key, value=value) for key, value in zip(order, values, strict=True)]
     if node.name in RANKS:
-        counts = _counts(calls.qualified(ANYWHERE), node, given, order, filter_)
+        counts = _counts(calls.qualified(ANYWHERE), node, given, plain, filter_)
         results = [binder.own_aggregate(each, node.position, mark, deciding=counts[0]) for each in counts]
         return Call(RANKS[node.name], (*results, *fixed))
-    aggregate = _chosen(node, given, order)
-    value = calls.coerced(order[0].value, aggregate.parameter or order[0].value.type, CastLevel.IMPLICIT, node.position)
+    aggregate = _chosen(node, given, plain)
+    value = calls.coerced(values[0], aggregate.parameter or values[0].type, CastLevel.IMPLICIT, node.position)
     fraction = None
     if aggregate.second is not None:
         fraction = calls.coerced(given[0], aggregate.second, CastLevel.IMPLICIT, node.arguments[0].position)

@@ -21,7 +21,7 @@ from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression,
 from mynode.sql.plan.result import NO_ORIGIN
 from mynode.values.padding import for_parts, has_chars, padder
 from mynode.values.text import in_texts
-from mynode.values.types import BPCHAR, TEXT, SqlType
+from mynode.values.types import BPCHAR, TEXT, SqlType, collated
 
 _PADDED: Final = "padded"
 _UNPADDED: Final = Function("unpadded", (BPCHAR,), BPCHAR, str, "str({0})")
@@ -54,7 +54,7 @@ def without_call(value: Expression) -> Expression:
 
 def as_alternatives(values: Sequence[Expression], base: SqlType) -> Sequence[Expression]:
     """Values of which any can be the result, as in CASE. They are padded unless they share their length."""
-    is_lost = has_chars(base) and shared(map(whole_type, values), base) is base
+    is_lost = has_chars(base) and collated(shared(map(whole_type, values), base), None) is base
     return list(map(padded, values)) if is_lost else values
 
 

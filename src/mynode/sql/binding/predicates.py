@@ -8,10 +8,12 @@ from typing import Final
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
+from mynode.sql.binding.collating import has_collations
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import can_match_spaces, spelled_out
-from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls, has_collations
-from mynode.sql.binding.whole_types import returning, whole_type
+from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
+from mynode.sql.binding.whole_types import collation_of, returning, whole_type
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.own_comparisons import distinct_by, null_if_by
 from mynode.sql.functions.registry import resolve_function
@@ -46,6 +48,7 @@ from mynode.values.types import (
     TIMESTAMPTZ,
     UNKNOWN,
     SqlType,
+    collated,
 )
 
 _COMPARED_AS_THEY_ARE: Final = ((REAL, FLOAT), (DATE, TIMESTAMP, TIMESTAMPTZ), (NAME, TEXT))
@@ -86,7 +89,8 @@ def in_list(calls: TypedCalls, node: ast.InList, operand: Expression, items: Seq
     An operand that needs different casts for different items has several lists: for an INTEGER column `a`,
     `a IN (b, c)` with an INTEGER `b` and a NUMERIC `c` becomes `a IN (b) OR a::numeric IN (c)`.
     """
-    operand, *items = calls.agreed((operand, *items))
+    if has_collations(given := (operand, *items)):
+        operand, *items = collations.operands_of("=", given, node.position)
     fixed = [item for item in with_pauses(items) if is_fixed(item)]
     common = matching_type(each.type for each in (operand, *fixed)) if len(fixed) > 1 else None
     symbol, own_tests = "<>" if node.negated else "=", list[Expression]()
@@ -128,17 +132,19 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     if parts[0].type is BPCHAR and (parts[2:] or can_match_spaces(parts[1])):
         calls.prefer_literals(parts[1])
         parts = spelled_out(parts[0]), *parts[1:]
+
+    def bind(parts: Sequence[Expression]) -> Call:
+        if parts[0].type is CITEXT and node.escape is None:
+            return calls.operator(symbol, parts, positions, node.position)
+        if any(part.type not in (*TEXTS, CITEXT, UNKNOWN) for part in parts):
+            raise UndefinedFunctionError(
+                f"operator does not exist: {parts[0].type} {symbol} {parts[1].type}", position=node.position
+            )
+        function = resolve_function("ilike" if parts[0].type is CITEXT else name, [TEXT, TEXT, TEXT], node.position)
+        return calls.call_of(function, [*parts, *escape], positions)
+
     parts = calls.visible([calls.as_text(each) for each in parts])
-    if has_collations(parts):
-        return negated(calls.function(name, [*parts, *escape], positions, node.position), node.negated)
-    if parts[0].type is CITEXT and node.escape is None:
-        return negated(calls.operator(symbol, parts, positions, node.position), node.negated)
-    if any(part.type not in (*TEXTS, CITEXT, UNKNOWN) for part in parts):
-        raise UndefinedFunctionError(
-            f"operator does not exist: {parts[0].type} {symbol} {parts[1].type}", position=node.position
-        )
-    function = resolve_function("ilike" if parts[0].type is CITEXT else name, [TEXT, TEXT, TEXT], node.position)
-    return negated(calls.call_of(function, [*parts, *escape], positions), node.negated)
+    return negated(calls.collated(name, parts, node.position, bind), node.negated)
 
 
 def similar(calls: TypedCalls, node: ast.SimilarTo, parts: Sequence[Expression]) -> Expression:
@@ -160,7 +166,7 @@ def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int, c
     left, right, equal = calls.compared("=", first, second, position)
     call = Call(choice("nullif", left.type), (left, right))
     if first.type is left.type:
-        return returning(call, whole_type(first).plain)
+        return returning(call, collated(whole_type(first).plain, collation_of(arguments)))
     if first.type in INTEGERS and left.type in INTEGERS:
         return calls.coerced(call, first.type, CastLevel.ASSIGNMENT, position)
     if by_older_rules() or not any(first.type in alike and left.type in alike for alike in _COMPARED_AS_THEY_ARE):

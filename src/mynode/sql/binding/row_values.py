@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
 )
 from mynode.relation.schema import Table, View
+from mynode.sql.binding.derivation import as_implicit_type
 from mynode.sql.binding.padding import padded, without_call
 from mynode.sql.binding.predicates import is_distinct, negated
 from mynode.sql.binding.scope import Source
@@ -41,7 +42,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.syntax import ast
-from mynode.values.types import SqlType, is_composite, record_of, with_whole_parts
+from mynode.values.types import SqlType, collated, is_composite, record_of, with_whole_parts
 
 _STRICT: Final = {"<": "<", "<=": "<", ">": ">", ">=": ">"}
 _OR_EQUAL: Final = {"<": "<=", "<=": "<=", ">": ">=", ">=": ">="}
@@ -58,7 +59,10 @@ def row_value(entries: Row, names: Sequence[str] = (), named: SqlType | Table | 
     type_ = record_of(tuple((name, entry.type) for name, entry in zip(names, entries, strict=True)))
     if named is not None and entries:
         type_ = named if isinstance(named, SqlType) else record_of(type_.fields, named.oid, named.row_type.slots)
-    wholes = (whole if (whole := whole_type(each)).domain or whole.fields else each.type for each in entries)
+    wholes = (
+        whole if whole.domain or whole.fields else collated(whole.base, whole.collation)
+        for whole in map(as_implicit_type, map(whole_type, entries))
+    )
     return returning(Call(row_function(type_), tuple(map(padded, entries))), with_whole_parts(type_, tuple(wholes)))
 
 

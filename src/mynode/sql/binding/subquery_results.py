@@ -17,6 +17,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import EachRow, Pending, parted
 from mynode.sql.binding.twins import Twins
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.binding.whole_types import declared, whole_type
 from mynode.sql.functions.own_comparisons import rows_quantified_by
 from mynode.sql.plan import expression_text
 from mynode.sql.plan.expressions import (
@@ -243,8 +244,8 @@ class SubqueryResults:
                 f"{call.function.label} needs a list of column definitions", position=position, hint="Call it in FROM."
             )
         if call in self._known and not is_volatile(call):
-            return self._known[call]
-        column = self._ids.column(call.function.label, call.type, nullable=True, declared=call.declared)
+            return declared(self._known[call], whole_type(call))
+        column = self._ids.column(call.function.label, call.type, nullable=True, declared=whole_type(call))
         self._known[call] = ColumnValue(column)
         self._pending.append(Pending(plan.ValueRows(((),), ()), EachRow(call.arguments, call.function), column))
         return ColumnValue(column)

@@ -5,7 +5,7 @@ For example, `a + 1.5` with an INTEGER column `a` becomes `a::numeric + 1.5`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections.abc import Callable, Sequence
 from copy import copy
 from functools import partial
 from typing import Final, Self
@@ -21,6 +21,7 @@ from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, common_type
+from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules, with_older_types
@@ -100,17 +101,13 @@ class TypedCalls:
 
     `positions` gives each operand's position in the text, for errors; 0 means unknown. All methods raise
     `UndefinedFunctionError`, `AmbiguousFunctionError` or `DatatypeMismatchError`.
-
-    Attributes:
-        collated: the results of COLLATE. Their collations override those of other operands.
     """
 
-    __slots__ = ("_parameters", "_schema", "collated")
+    __slots__ = ("_parameters", "_schema")
 
     def __init__(self, parameters: ParameterTypes) -> None:
         self._parameters = parameters
         self._schema: str | None = None
-        self.collated: list[Expression] = []
 
     def qualified(self, schema: str | None) -> Self:
         """The same calls, with their names looked up in this schema, or `ANYWHERE`, instead of on the search path."""
@@ -178,20 +175,21 @@ class TypedCalls:
         return any(Use(each.id, FOUND) in uses for each in current_additions().extensions if each.name == CITEXT.name)
 
     def agreed(self, operands: Sequence[Expression]) -> Sequence[Expression]:
-        """The operands of one operation, with the collation that COLLATE has given to any of them."""
-        return collations.agreed(self, operands) if self.collated and has_collations(operands) else operands
+        """Values that need a common type, in the form that their collation requires."""
+        return collations.agreed(operands) if any(each.type.collation for each in operands) else operands
+
+    def collated(
+        self, name: str, operands: Sequence[Expression], position: int, bind: Callable[[Sequence[Expression]], Call]
+    ) -> Call:
+        """The call that `bind` makes of the operands, changed to follow their collation."""
+        return collations.call_of(name, operands, position, bind) if has_collations(operands) else bind(operands)
 
     def operator(self, symbol: str, operands: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """An operator that is built in or belongs to an extension. `||` joins a text with a value of any type."""
-        operands = self.for_operator(symbol, operands)
-        if (
-            has_collations(operands)
-            and has_collations(operands := self.agreed(operands))
-            and symbol not in _COMPARISONS
-        ):
-            return collations.on_plain_texts(
-                self, symbol, operands, lambda plain: self.operator(symbol, plain, positions, position)
-            )
+        bind = partial(self._operator, symbol, positions, position)
+        return self.collated(symbol, self.for_operator(symbol, operands), position, bind)
+
+    def _operator(self, symbol: str, positions: Sequence[int], position: int, operands: Sequence[Expression]) -> Call:
         types = [operand.type for operand in operands]
         if symbol == "||" and not _has_own_concatenation(types) and any(type_ in (*TEXTS, UNKNOWN) for type_ in types):
             operands = [self.coerced(operand, TEXT, CastLevel.ASSIGNMENT, position) for operand in operands]
@@ -203,10 +201,9 @@ class TypedCalls:
 
     def function(self, name: str, arguments: Sequence[Expression], positions: Sequence[int], position: int) -> Call:
         """A call of a function by its name."""
-        if has_collations(arguments) and has_collations(arguments := self.agreed(arguments)):
-            return collations.on_plain_texts(
-                self, name, arguments, lambda plain: self.function(name, plain, positions, position)
-            )
+        return self.collated(name, arguments, position, partial(self._function, name, positions, position))
+
+    def _function(self, name: str, positions: Sequence[int], position: int, arguments: Sequence[Expression]) -> Call:
         if name == "substring" and by_older_rules():
             arguments = *arguments[:1], *with_older_types(arguments[1:], (INTEGER, INTEGER))
         if name in ("octet_length", "similar to") and arguments:
@@ -277,13 +274,15 @@ class TypedCalls:
         self, symbol: str, left: Expression, right: Expression, position: int
     ) -> tuple[Expression, Expression, Function]:
         """Both operands of a comparison that is not user-defined, cast to its types, and its function."""
+        operands = self.for_operator(symbol, (left, right))
+        call = self.collated(symbol, operands, position, partial(self._compared, symbol, position))
+        return call.arguments[0], call.arguments[1], call.function
+
+    def _compared(self, symbol: str, position: int, operands: Sequence[Expression]) -> Call:
         resolve = partial(resolve_operator, symbol, position=position, search=self.search(()))
-        function, (left, right) = self._resolved(resolve, self.agreed(self.for_operator(symbol, (left, right))))
-        sides = [
-            self.coerced(side, wanted, CastLevel.IMPLICIT, position)
-            for side, wanted in zip((left, right), function.parameters, strict=True)
-        ]
-        return sides[0], sides[1], function
+        function, operands = self._resolved(resolve, operands)
+        sides = zip(operands, function.parameters, strict=True)
+        return Call(function, tuple([self.coerced(side, type_, CastLevel.IMPLICIT, position) for side, type_ in sides]))
 
     def comparison(self, symbol: str, left: Expression, right: Expression, position: int) -> Call:
         """`left symbol right`, where the symbol is `=`, `<>`, `<`, `<=`, `>` or `>=`."""
@@ -319,11 +318,6 @@ class TypedCalls:
                 f"inconsistent types deduced for parameter ${number}", position=position or None
             )
         return coerced
-
-
-def has_collations(operands: Iterable[Expression]) -> bool:
-    """Whether any of them is a text with a collation other than "C"."""
-    return any(operand.type.collation for operand in operands)
 
 
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:

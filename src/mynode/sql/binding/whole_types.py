@@ -1,4 +1,4 @@
-"""The whole type of a bound expression: its `type` with modifiers and domain, as PostgreSQL derives them.
+"""The whole type of a bound expression: its `type` with modifiers, domain and collation, as PostgreSQL derives them.
 
     price                        numeric(10,2)      a column, a cast, a parameter and a routine's result declare it
     coalesce(price, old_price)   numeric(10,2)      a choice has what all its alternatives have
@@ -8,21 +8,23 @@ Invariants:
 - `whole_type(e).base is e.type`. So the optimizer and the executor need not know of whole types, or keep them.
 - A column that a query hands to an outer query or to a client has the whole type of its values (`PlanColumn.declared`).
 
-Anything else that belongs to an expression's type, but not to its values, can travel the same way: as an attribute of
-`SqlType` that `base` leaves out, with its rule for alternatives in `shared`.
+- A text has the collation that it declares, or else that of its operands (`derivation`).
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache
+from typing import Final
 
 from mynode.relation.schema import UserType
+from mynode.sql.binding.derivation import merged, own_collation
 from mynode.sql.binding.names import attributes_of, is_in_index
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.records import ROW
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -44,11 +46,17 @@ from mynode.values.types import (
     TEXTS,
     UNKNOWN,
     VARCHAR,
+    Collating,
     SqlType,
     array_of,
+    collated,
     domain_type,
+    is_collatable,
     with_whole_parts,
 )
+
+COLLATE: Final = "collate"
+"""The name of the functions that change only the collation of a whole type. The optimizer removes their calls."""
 
 
 def whole_of(type_: SqlType, domain: UserType | None) -> SqlType:
@@ -57,13 +65,39 @@ def whole_of(type_: SqlType, domain: UserType | None) -> SqlType:
         return type_
     single = domain_type(domain.name, domain.oid, domain.array_oid, domain.type)
     whole = (array_of(single) or type_) if domain.is_array else single
-    return whole if whole.base is type_.base else type_
+    return collated(whole, type_.collation) if whole.base is type_.base else type_
 
 
 def whole_type(value: Expression) -> SqlType:
-    """The expression's type, with its modifiers and its domain."""
+    """The expression's type, with its modifiers, its domain and its collation. Raises `CollationMismatchError`."""
     if isinstance(value, (ColumnValue, OuterValue)):
         return value.column.whole_type
+    whole = _as_declared(value)
+    if whole.collation is None and isinstance(value, (Call, AggregateCall, WindowCall)) and is_collatable(whole):
+        is_given = isinstance(value, Call) and value.function.name == COLLATE
+        return whole if is_given else collated(whole, collation_of(_inputs(value)))
+    return whole
+
+
+def collation_of(operands: Iterable[Expression]) -> Collating | None:
+    """The collation of an operation with these operands. Raises `CollationMismatchError`."""
+    return merged(own_collation(whole_type(each)) for each in operands if _is_text(each.type))
+
+
+def _is_text(type_: SqlType) -> bool:
+    return type_.base is UNKNOWN or is_collatable(type_)
+
+
+def _inputs(call: Call | AggregateCall | WindowCall) -> Iterator[Expression]:
+    """Its arguments. An aggregate gets them boxed, or as one row if it is a user's."""
+    for each in filter(None, (call.argument, call.second)) if isinstance(call, AggregateCall) else call.arguments:
+        if not isinstance(call, Call) and isinstance(each, Call) and each.function.name in ("", ROW):
+            yield from each.arguments
+        else:
+            yield each
+
+
+def _as_declared(value: Expression) -> SqlType:
     if isinstance(value, (Call, Constant, ParameterValue)):
         declared = value.declared
         return declared if declared is not None and declared.base is value.type else value.type
@@ -119,12 +153,10 @@ def deep(whole: SqlType) -> SqlType:
 
 def shared(types: Iterable[SqlType], base: SqlType) -> SqlType:
     """The whole type of a value that can have any of these types, after a conversion to `base`."""
-    common: SqlType | None = None
-    for each in types:
-        if each is base or each.base is not base or (common is not None and each != common):
-            return base
-        common = each
-    return common or base
+    given = set(types)
+    collation = merged(own_collation(each) for each in given if _is_text(each)) if is_collatable(base) else None
+    common, *others = {collated(each, None) for each in given} or (base,)
+    return collated(common if common.base is base and not others else base, collation)
 
 
 def declared(value: Expression, whole: SqlType) -> Expression:
@@ -136,7 +168,8 @@ def declared(value: Expression, whole: SqlType) -> Expression:
             return replace(value, column=replace(column, declared=whole))
         case Constant() | ParameterValue():
             return replace(value, declared=whole)
-    return Call(_unchanged(value.type), (value,), whole)
+    is_the_same = collated(whole, None) == collated(whole_type(value), None)
+    return Call(_unchanged(value.type, COLLATE if is_the_same else f"{CAST_SYMBOL}{value.type}"), (value,), whole)
 
 
 def returning(call: Call, whole: SqlType) -> Call:
@@ -156,7 +189,7 @@ def with_elements_of(call: Call, operands: Sequence[Expression]) -> Call:
     if is_borrowed and not by_older_rules():
         call, single = Call(_for_elements(call.function, given[0]), call.arguments), given[0]
     wholes = (whole_type(each) for each in operands if (each.type.element or each.type) in (single, UNKNOWN))
-    element = shared((each.element or each for each in wholes), single)
+    element = collated(shared((each.element or each for each in wholes), single), None)
     if element.domain is None and not element.fields:
         return call
     return returning(call, element if call.type is single else array_of(element) or call.type)
@@ -170,5 +203,5 @@ def _for_elements(function: Function, single: SqlType) -> Function:
 
 
 @lru_cache(1_024)
-def _unchanged(type_: SqlType) -> Function:
-    return Function(f"{CAST_SYMBOL}{type_}", (type_,), type_, lambda value: value, "{0}")
+def _unchanged(type_: SqlType, name: str) -> Function:
+    return Function(name, (type_,), type_, lambda value: value, "{0}")

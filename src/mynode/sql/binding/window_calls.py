@@ -17,7 +17,7 @@ from mynode.base.sql_errors import (
     WindowingError,
     WrongObjectTypeError,
 )
-from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate
+from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate, sort_key
 from mynode.sql.binding.coercion import coerce, matching_type
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.padding import padded
@@ -103,7 +103,7 @@ class Windows:
             raise FeatureNotSupportedError(
                 "FILTER is not implemented for non-aggregate window functions", position=node.position
             )
-        typed = None if function is None else self._typed(function, arguments, node)
+        typed = None if function is None else self._typed(function, self._calls.agreed(arguments), node)
         if function is None or typed is None:
             raise undefined_function(node.name, [argument.type for argument in arguments], node.position)
         type_ = typed[0].type if function.result is ANY else function.result
@@ -145,14 +145,7 @@ class Windows:
     def _bound(self, node: ast.Window, *, is_named: bool = False) -> _BoundWindow:
         with self._refusing("window functions are not allowed in window definitions"):
             partition = tuple(self._binder.value(expression) for expression in node.partition_by)
-            order = tuple(
-                SortKey(
-                    self._binder.value(item.expression),
-                    item.descending,
-                    item.descending if item.nulls_first is None else item.nulls_first,
-                )
-                for item in node.order_by
-            )
+            order = tuple(sort_key(self._binder.value(item.expression), item) for item in node.order_by)
         if node.base is not None:
             base = self._find(node.base)
             is_plain = not (is_named or order or node.frame)

@@ -240,13 +240,14 @@ def _databases(objects: CatalogObjects) -> Iterator[Row]:
             database.name,
             database.owner,
             _UTF8,
-            "c",
+            "c" if database.locale.icu is None else "i",
             database.is_template,
             database.allows_connections,
             database.connection_limit,
             1663,
-            "C",
-            "C.UTF-8",
+            database.locale.collate,
+            database.locale.ctype,
+            database.locale.icu,
             access_list(database, objects),
         )
 
@@ -305,7 +306,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_database": Filling(
         "oid datname datdba encoding datlocprovider datistemplate datallowconn datconnlimit dattablespace datcollate "
-        "datctype datacl",
+        "datctype daticulocale datacl",
         _databases,
     ),
     "pg_catalog.pg_tablespace": Filling(

@@ -127,7 +127,7 @@ def _column_rows(objects: CatalogObjects) -> Iterator[Row]:
                 if column.domain is None or column.domain.is_array
                 else _of_type(catalog, column.domain.oid, column.domain.name)
             ),
-            *_collation_columns(catalog, column),
+            *_collation_columns(catalog, column.type),
         )
 
 
@@ -193,7 +193,7 @@ def _domains(catalog: Catalog) -> Iterator[tuple[Row, UserType]]:
 def _domain_rows(catalog: Catalog) -> Iterator[Row]:
     for names, domain in _domains(catalog):
         default = domain.default and stored_text(with_type(domain.default, domain.type), None)
-        yield *names, *_type_columns(catalog, domain.type), default, "1"
+        yield *names, *_type_columns(catalog, domain.type), default, "1", *_collation_columns(catalog, domain.type)
 
 
 def _domain_type_rows(catalog: Catalog) -> Iterator[Row]:
@@ -205,10 +205,10 @@ def _domain_constraint_rows(catalog: Catalog) -> Iterator[Row]:
         yield from ((*names[:2], check.name, *names, "NO", "NO") for check in domain.checks)
 
 
-def _collation_columns(catalog: Catalog, column: Column) -> Row:
-    if column.type.collation is None:
-        return _NOTHING if column.collation is None else (catalog.database_name, PG_CATALOG, column.collation)
-    found = collations.collation_of(column.type, catalog.additions)
+def _collation_columns(catalog: Catalog, type_: SqlType) -> Row:
+    if type_.collation is None:
+        return _NOTHING
+    found = collations.with_oid(type_.collation.oid, catalog.additions)
     return catalog.database_name, found.schema, found.name
 
 
@@ -425,7 +425,7 @@ _FILLED: Final[Mapping[str, tuple[str, Callable[[Catalog], Iterator[Row]]]]] = {
         f"object_catalog object_schema object_name object_type collection_type_identifier {_TYPE} dtd_identifier",
         _element_rows,
     ),
-    "domains": (f"{_DOMAIN} {_TYPE} domain_default dtd_identifier", _domain_rows),
+    "domains": (f"{_DOMAIN} {_TYPE} domain_default dtd_identifier {_COLLATION}", _domain_rows),
     "domain_udt_usage": (f"{_DOMAIN} {_UDT}", _domain_type_rows),
     "domain_constraints": (f"{_CONSTRAINT} {_DOMAIN} is_deferrable initially_deferred", _domain_constraint_rows),
     "constraint_table_usage": (f"{_TABLE} {_CONSTRAINT}", _constraint_table_rows),

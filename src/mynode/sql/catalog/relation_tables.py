@@ -42,7 +42,7 @@ from mynode.sql.catalog.objects import CatalogObjects, Relation, key_columns
 from mynode.sql.catalog.owners import has_default
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.system_tables import SystemTable, system_tables
-from mynode.sql.catalog.types import COLLATIONS, facts_of
+from mynode.sql.catalog.types import facts_of
 from mynode.sql.catalog.user_types import domain_checks
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
@@ -150,7 +150,7 @@ def _attributes(objects: CatalogObjects) -> Iterator[Row]:
                 _IDENTITIES[column.identity],
                 "" if column.generated is None else "s",
                 True,
-                known.collation and COLLATIONS.get(column.collation, known.collation),
+                known.collation,
                 lists.get(column.slot),
             )
 

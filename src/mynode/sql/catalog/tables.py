@@ -9,6 +9,7 @@ from __future__ import annotations
 import difflib
 from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
+from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import cache
 from operator import itemgetter
@@ -42,7 +43,7 @@ from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
 from mynode.values.intervals import Interval
 from mynode.values.time_zones import database_zone, zone_names
-from mynode.values.types import Row, Value
+from mynode.values.types import C_COLLATION, Row, Value, collated, is_collatable
 
 if TYPE_CHECKING:
     from mynode.sql.catalog import dependency_tables, information_schema
@@ -111,6 +112,11 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
         tables.need(SELECT, PRIVATE_TABLES[full_name])
     # Joins make most of these columns nullable anyway; copying hundreds of them takes longer than the query.
     columns = tuple(ids.column(column.name, column.type, nullable=True) for column in found.columns)
+    if tables.catalog.additions.default and (found.kind == "r" or found.schema == "information_schema"):
+        columns = tuple(
+            replace(each, declared=collated(each.type, C_COLLATION)) if is_collatable(each.type) else each
+            for each in columns
+        )
     return plan.CatalogRows(full_name, columns)
 
 

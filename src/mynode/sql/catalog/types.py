@@ -14,6 +14,7 @@ from mynode.values.types import (
     BPCHAR,
     BYTEA,
     CITEXT,
+    FIXED_COLLATIONS,
     INTEGER,
     INTERVAL,
     NAME,
@@ -90,8 +91,8 @@ _OF_MULTIRANGES: Final = "multirange_in 4231 multirange_out 4232 multirange_recv
 _OF_ARRAYS: Final = "array_in 750 array_out 751 array_recv 2400 array_send 2401"
 
 DEFAULT_COLLATION: Final = 100
-C_COLLATION: Final = 950
-COLLATIONS: Final[Mapping[str | None, int]] = {"C": C_COLLATION, "POSIX": 951, "ucs_basic": 12_340}
+C_COLLATION: Final = FIXED_COLLATIONS["C"].oid
+COLLATIONS: Final = {name: each.oid for name, each in FIXED_COLLATIONS.items()}
 
 
 class TypeFacts(Frozen):
@@ -271,7 +272,7 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
             facts.name,
             type_.length,
             facts.by_value,
-            "C" if type_.fields else "S" if type_ is CITEXT or type_.collation else type_.category.value,
+            "C" if type_.fields else "S" if type_ is CITEXT or type_.is_keyed else type_.category.value,
             type_.preferred,
             element,
             type_.array_oid if kind_of(type_) != "b" or type_.array_oid in type_facts() else 0,

@@ -1,11 +1,17 @@
-"""Collations other than "C". A node imports this package on first use.
+"""Collations other than the default of a database without a locale. A node imports this package on first use.
 
-A text with a collation has a type of its own (`values.types.collated`), whose values carry their sort keys. So sorting,
-grouping, joins, keys and indexes need not know about collations. Functions and clients get plain texts.
+A collation is a part of an expression's whole type (`binding.derivation`), and only the binder knows it. It chooses
+the functions and the sort keys, so the optimizer and the executor need not:
 
-    CREATE COLLATION …   `sql.extensions` ─► locales      the rules, in the catalog (`relation.extensions`)
-    a COLLATE name       binding ─► objects               a cast to the collated type
-    lower(a) = b         binding                          the collation of the operands, and of the result
+    ORDER BY a, a < b    orders       by `sort_key(a)`, whose values carry their keys (`values.types.keyed`)
+    lower(a), a ~ b      letters      the variant for the collation's letters
+    a = b                keys         as it is, unless the collation is nondeterministic
+
+Invariants:
+- Each bound expression with a nondeterministic collation is keyed, so everything that compares it follows it.
+- A TEXT or VARCHAR column that declares a collation with an order is keyed too, so its indexes have this order.
+  If a release before 0.4.0 stored it with deterministic rules, only `=` uses its keys.
+- All other texts are plain, also in a database with a locale. Their keys, joins and groups depend on no order.
 
 `api` lists everything that the engine uses.
 """

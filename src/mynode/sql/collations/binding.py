@@ -1,87 +1,181 @@
-"""Which collation an operation uses: one that COLLATE names, or else the one that its operands have."""
+"""Binds COLLATE, and makes calls, set operations and new columns follow the collations of their operands."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
-from functools import lru_cache
-from typing import Any, Final
+from typing import Final
 
-from mynode.base.sql_errors import CollationMismatchError, FeatureNotSupportedError
-from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.base.sql_errors import (
+    CollationMismatchError,
+    DatatypeMismatchError,
+    FeatureNotSupportedError,
+    IndeterminateCollationError,
+)
+from mynode.sql.binding.derivation import CONFLICT, as_implicit_type, implicit, own_collation
+from mynode.sql.binding.older_rules import by_older_rules
+from mynode.sql.binding.whole_types import collation_of, declared, whole_type
+from mynode.sql.collations import letters, orders
+from mynode.sql.collations.keys import agreed, is_text, keyed_type, plain, settled, with_keys
+from mynode.sql.collations.objects import current, named, shown_name, with_oid
+from mynode.sql.collations.orders import decided
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, Expression, walk
-from mynode.values.arrays import change_elements
-from mynode.values.casts import CastLevel
-from mynode.values.citext import Collated
-from mynode.values.late.collations import collator
-from mynode.values.types import TEXT, TEXTS, UNKNOWN, Collating, Row, SqlType, collated, uncollated
+from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.registry import resolve_operator
+from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn
+from mynode.sql.syntax import ast
+from mynode.values.types import ANY, TEXT, UNKNOWN, Collating, SqlType, collated, is_collatable, uncollated
 
-_SEARCHES: Final = frozenset(("position", "replace", "split_part", "starts_with", "string_to_array", "strpos", "^@"))
-_PATTERNS: Final = ("~", "!~", "like", "ilike", "similar", "regexp_")
-"""How the names of operators and functions begin that match patterns."""
-_KEPT_FUNCTIONS: Final = 1_024
+_EQUALITIES: Final = {"=": "=", "<>": "<>", "texteq": "=", "textne": "<>"}
+_OF_ELEMENTS: Final = frozenset(
+    ("@>", "<@", "&&", "array_eq", "array_ne", "array_position", "array_positions", "array_remove", "array_replace")
+)
+"""These look for equal elements in arrays."""
+_SEARCHES: Final = frozenset(
+    [
+        "like",
+        "~~",
+        "!~~",
+        "position",
+        "replace",
+        "split_part",
+        "starts_with",
+        "string_to_array",
+        "string_to_table",
+        "strpos",
+        "^@",
+    ]
+)
+_NAME_FOR: Final = Function("pg_collation_for", (ANY, TEXT), TEXT, lambda _, name: name, strict=False, nullable=True)
+"""The value is computed, because it can fail, or be an aggregate."""
+_REGULAR: Final = frozenset(("~", "~*", "!~", "!~*", "similar to", "substring"))
 
 
-def with_collation(calls: TypedCalls, operand: Expression, collation: Collating | None) -> Expression:
-    """A text with this collation instead of its own. Other values stay as they are."""
-    plain = uncollated(operand.type)
+def with_name(value: Expression, name: ast.CollationName, with_type: Callable[[Expression], Expression]) -> Expression:
+    """`value COLLATE name`. `with_type` turns a value without a type into a text."""
+    if value.type is not UNKNOWN and not is_collatable(value.type):
+        if name.is_fixed and by_older_rules():
+            return value
+        raise DatatypeMismatchError(f"collations are not supported by type {value.type}", position=name.position)
+    collation = named(name)._replace(is_explicit=True)
+    if not collation.is_deterministic and is_text((value := with_type(value)).type):
+        return with_keys(value, collation)
+    value = value if value.type.collation == implicit(collation) else plain(value)
+    return settled(declared(value, collated(whole_type(value), collation)))
+
+
+def name_for(value: Expression, position: int) -> Expression:
+    """`COLLATION FOR (value)`."""
+    if value.type is not UNKNOWN and not is_collatable(value.type):
+        raise DatatypeMismatchError(f"collations are not supported by type {value.type}", position=position)
+    collation, name = implicit(own_collation(whole_type(value))), None
     if collation is None:
-        return operand if plain is operand.type else calls.coerced(operand, plain, CastLevel.IMPLICIT, 0)
-    if plain not in (*TEXTS, UNKNOWN):
-        return operand
-    return calls.coerced(operand, collated(TEXT, collation), CastLevel.EXPLICIT, 0)
+        name = None if value.type is UNKNOWN and whole_type(value) is UNKNOWN else '"default"'
+    elif collation.oid:
+        name = shown_name(with_oid(collation.oid, current_additions()))
+    return Call(_NAME_FOR, (Constant(None, TEXT) if value.type is UNKNOWN else value, Constant(name, TEXT)))
 
 
-def agreed(calls: TypedCalls, operands: Sequence[Expression]) -> Sequence[Expression]:
-    """The operands with the collation that COLLATE has given to any of them. Raises `CollationMismatchError`."""
-    named = {found.type.collation for operand in operands if (found := _outermost_collate(calls, operand))}
-    if len(named) > 1:
-        raise CollationMismatchError("collation mismatch between explicit collations")
-    return [with_collation(calls, operand, *named) for operand in operands] if named else operands
+def operands_of(name: str, operands: Sequence[Expression], position: int) -> Sequence[Expression]:
+    """The operands of an operator or a function: keyed if it compares them by their keys, or else plain."""
+    collation = collation_of(operands)
+    is_of_arrays = name in _OF_ELEMENTS and (is_text(operands[0].type) or operands[0].type is UNKNOWN)
+    is_equality = name in ("=", "<>") or is_of_arrays
+    if collation is None or not (is_equality or name in orders.COMPARISONS):
+        return list(map(plain, operands))
+    rules = decided(collation, position).rules
+    stored = {each.type.collation for each in operands} - {None}
+    if len(stored) == 1 and (own := stored.pop()) and own.oid == collation.oid and (is_equality or own.rules == rules):
+        return [with_keys(each, own) for each in operands]  # The indexes of its columns have these keys.
+    return agreed(operands)
 
 
-def _outermost_collate(calls: TypedCalls, operand: Expression) -> Expression | None:
-    return next((node for node in walk(operand) if any(node is each for each in calls.collated)), None)
-
-
-def on_plain_texts(
-    calls: TypedCalls, name: str, operands: Sequence[Expression], bind: Callable[[Sequence[Expression]], Call]
+def call_of(
+    name: str, operands: Sequence[Expression], position: int, bind: Callable[[Sequence[Expression]], Call]
 ) -> Call:
-    """The call that `bind` makes of the operands without collations. A resulting text gets their collation back."""
-    found = {each.type.collation for each in operands if each.type.collation is not None}
-    collation = found.pop() if len(found) == 1 else None
-    if collation is not None and "d" not in collation.rules and (name in _SEARCHES or name.startswith(_PATTERNS)):
+    """The call that `bind` makes of the operands, changed to follow their collation."""
+    operands = operands_of(name, operands, position)
+    call = bind(operands)
+    function, arguments = call.function, call.arguments
+    if function.name in orders.COMPARISONS:
+        return orders.compared(call, operands, position)
+    if function.name in ("texteq", "textne") and not decided(collation_of(operands), position).is_deterministic:
+        keyed = tuple(agreed(arguments))
+        return Call(resolve_operator(_EQUALITIES[function.name], [each.type for each in keyed], position), keyed)
+    if _is_regular(function):
+        if _has_only_ascii(collation_of(operands), position):
+            arguments = arguments[0], Call(letters.ASCII_PATTERN, arguments[1:2]), *arguments[2:]
+        return Call(function, arguments, call.declared)
+    return Call(function_for(function, operands, position), arguments, call.declared)
+
+
+def function_for(function: Function, operands: Sequence[Expression], position: int) -> Function:
+    """The variant of a built-in function that follows the collation of these operands."""
+    name = function.name
+    if name in orders.COMPARISONS or name in orders.CHOICES:
+        key = orders.sort_function(function.parameters[0], operands, position)
+        return function if key is None else orders.by_keys(function, key)
+    if function.parameters[:1] != (TEXT,) or function.extension is not None:
+        return function
+    collation = collation_of(operands)
+    if name in letters.CASES:
+        return letters.with_cases(function, decided(collation, position, f"{name}() function"))
+    if name in letters.ANY_CASE:
+        return letters.with_cases(function, _for_searches(decided(collation, position, "ILIKE")))
+    if _is_regular(function) and _has_only_ascii(collation, position):
+        return letters.with_ascii_pattern(function)
+    if name in _SEARCHES and collation is not None:
+        _for_searches(collation if "~" in name or name == "like" else decided(collation, position))
+    return function
+
+
+def _is_regular(function: Function) -> bool:
+    is_named = function.name in _REGULAR or function.name.startswith("regexp_")
+    return is_named and function.parameters[:2] == (TEXT, TEXT) and function.extension is None
+
+
+def _has_only_ascii(collation: Collating | None, position: int) -> bool:
+    return letters.kind_of(_for_searches(decided(collation, position, "regular expression")))[0] == "ascii"
+
+
+def _for_searches(collation: Collating) -> Collating:
+    if not collation.is_deterministic:
         raise FeatureNotSupportedError(
             "nondeterministic collations are not supported for LIKE, regular expressions and substring searches",
             hint='Add COLLATE "C" to the operand.',
         )
-    call = bind([with_collation(calls, each, None) for each in operands])
-    if collation is None or call.type is not TEXT or call.function.rows is not None:
-        return call
-    return Call(_collating(call.function, collation), call.arguments)
+    return collation
 
 
-@lru_cache(_KEPT_FUNCTIONS)
-def _collating(function: Function, collation: Collating) -> Function:
-    collate, work = collator(collation.rules), function.implementation
-
-    def call(*arguments: object) -> Collated | None:
-        text = work(*arguments)
-        return None if text is None else collate(str(text))
-
-    return replace(function, result=collated(TEXT, collation), implementation=call, inline=None)
-
-
-def plain_rows(types: Sequence[SqlType]) -> Callable[[Row], Row]:
-    """The function that takes the collations off a row of these types."""
-    changes = [_same if type_.collation is None else _plain for type_ in types]
-    return lambda row: tuple([change(value) for change, value in zip(changes, row, strict=False)])
+def of_combined(whole: SqlType, is_compared: bool, position: int) -> SqlType:
+    """The type of a column of UNION or the like, given the `shared` type of its sides."""
+    collation = whole.collation
+    if collation == CONFLICT and is_compared:
+        raise orders.mismatch(position)
+    if collation is not None and not collation.is_deterministic and is_text(whole):
+        return as_implicit_type(keyed_type(whole, collation))
+    return collated(uncollated(whole), implicit(collation and current(collation)))
 
 
-def _same(value: Any) -> Any:
-    return value
+def of_recursion(table: ast.CommonTable, first: PlanColumn, overall: SqlType) -> SqlType:
+    """The type of a column of a recursive query. Its first term must already have the collation of all."""
+    own, found = (implicit(own_collation(each)) for each in (first.whole_type, overall))
+    if (own and own.oid) != (found and found.oid) and not by_older_rules():
+        raise CollationMismatchError(
+            f'recursive query "{table.name}" column "{first.name}" has another collation in its non-recursive term '
+            "than overall",
+            position=table.position,
+            hint="Use the COLLATE clause to set the collation of the non-recursive term.",
+        )
+    return collated(overall, implicit(first.whole_type.collation))
 
 
-def _plain(value: Any) -> Any:
-    return None if value is None else change_elements(value, str) if isinstance(value, tuple) else str(value)
+def stored_type(whole: SqlType, name: str) -> SqlType:
+    """The type of a new column for values of this whole type. Raises `IndeterminateCollationError`."""
+    if whole.collation is not None and not whole.collation.oid:
+        if by_older_rules():
+            return collated(whole, None)
+        raise IndeterminateCollationError(
+            f'no collation was derived for column "{name}" with collatable type {whole}',
+            hint="Use the COLLATE clause to set the collation explicitly.",
+        )
+    return as_implicit_type(whole)

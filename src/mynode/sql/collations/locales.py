@@ -3,54 +3,47 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterator
+from functools import cache
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.values.late import icu
 
-_LANGUAGES: Final = ("de", "en", "fr", "ga", "id", "it", "ms", "nl", "pt", "sw")
-"""Those that sort in the root order."""
-_OF_CODE_POINTS: Final = re.compile(r"(?:c|posix)(?:\.utf-?8)?|en[-_]us[-_](?:posix|u-va-posix)")
-_LOCALE: Final = re.compile(r"([a-z]*)(?:[-_]([a-z]{2}|[0-9]{3}))?(?:\.utf-?8)?(?:-u-(.+)|@(.+))?")
-_SWITCH: Final = {"": True, "true": True, "yes": True, "false": False, "no": False}
-_STRENGTHS: Final = {"level1": "1", "primary": "1", "level2": "2", "secondary": "2", "level3": "3", "tertiary": "3"}
-_OPTIONS: Final = {
-    ("ks", "colstrength"): _STRENGTHS,
-    ("kc", "colcaselevel"): {word: "c" * is_on for word, is_on in _SWITCH.items()},
-    ("kf", "colcasefirst"): {"upper": "u", "lower": "", "false": "", "no": ""},
-    ("kn", "colnumeric"): {word: "n" * is_on for word, is_on in _SWITCH.items()},
-    ("ka", "colalternate"): {"shifted": "s", "noignore": "", "non-ignorable": ""},
-    ("kk", "colnormalization"): dict.fromkeys(_SWITCH, ""),
-    ("co", "collation"): {"standard": ""},
-}
-"""The short and the long name of each option, and the letters of its values."""
+LIBC: Final = "c"
+ICU: Final = "i"
+_LOCALE: Final = re.compile(
+    r"(?P<name>(?P<language>[a-z]*)(?:[-_](?P<region>[a-z]{2})\b)?[-\w]*)(?:\.utf-?8)?(?P<options>@[-\w=;,]*)?",
+    re.ASCII | re.IGNORECASE,
+)
+_MOST_CHARS: Final = 150
+_WITHOUT_LANGUAGE: Final = ("c", "posix")
+_ROOT: Final = ("", "und", "root")
 
 
-def rules_of(locale: str, *, is_deterministic: bool) -> str:
-    """Raises `FeatureNotSupportedError` for a language or an option whose order MyNode does not have."""
-    ending = "d" * is_deterministic
-    if _OF_CODE_POINTS.fullmatch(locale.lower()):
-        return "d"
-    found = _LOCALE.fullmatch(locale.lower())
-    if found is None or found[1] not in ("", "und", "root", *_LANGUAGES) or found.group(1, 2) == ("fr", "ca"):
-        raise FeatureNotSupportedError(
-            f'the order of locale "{locale}" is not supported',
-            hint=f"Use the root order (und), or a language that shares it: {', '.join(_LANGUAGES)}.",
-        )
-    letters = set()
-    for name, value in _options(found[3], found[4]):
-        values = next((values for names, values in _OPTIONS.items() if name in names), {})
-        if value not in values:
-            raise FeatureNotSupportedError(
-                f'the option "{name}" of a locale is not supported with the value "{value}"',
-                hint="Use ks-level1, ks-level2, ks-level3, kc, kf-upper, kn or ka-shifted.",
-            )
-        letters.add(values[value])
-    return min(letters & {"1", "2"}, default="3") + "".join(each for each in "cuns" if each in letters) + ending
+@cache
+def _languages() -> frozenset[str]:
+    return icu.codes("Languages") | {tag.partition("-")[0] for tag in icu.locales()}
 
 
-def _options(short: str | None, long: str | None) -> Iterator[tuple[str, str]]:
-    """Of `und-u-kn-ks-level2`, or of `und@colNumeric=yes;colStrength=secondary`."""
-    for option in re.split(r"-(?=[a-z]{2}(?:-|$))", short) if short else long.split(";") if long else ():
-        name, _, value = option.partition("-" if short else "=")
-        yield name, value
+def is_known(locale: str, provider: str) -> bool:
+    """Whether it is the name of a locale for UTF-8."""
+    found = _LOCALE.fullmatch(locale) if len(locale) <= _MOST_CHARS else None
+    if found is None or (language := found["language"].lower()) in (*_WITHOUT_LANGUAGE, *_ROOT):
+        return found is not None and (found["name"] == found["language"] or language in _ROOT)
+    has_region = provider == ICU or not found["region"] or found["region"].upper() in icu.codes("Countries")
+    return has_region and language in _languages()
+
+
+def _for_icu(locale: str) -> str:
+    """The name without an encoding, and without a modifier of libc such as `@euro`. Empty for "C"."""
+    found = _LOCALE.fullmatch(locale)
+    if found is None or found["name"].lower() in _WITHOUT_LANGUAGE:
+        return ""
+    return (found["name"] or "und") + (found["options"] if "=" in (found["options"] or "") else "")
+
+
+def rules_of(provider: str, locale: str, ctype: str | None = None, *, is_deterministic: bool = True) -> str:
+    """The rules of a locale that `is_known`. For libc, `ctype` can name another one for the case of letters."""
+    if provider == ICU:
+        return f"{'i' if is_deterministic else 'n'}:{_for_icu(locale) or 'en-US-u-va-posix'}"
+    ctype = locale if ctype is None else ctype
+    return f"c:{_for_icu(locale) or 'C'}:{_for_icu(ctype) or ('C.UTF-8' if '.' in ctype else 'C')}"

@@ -2,18 +2,34 @@
 
 from __future__ import annotations
 
+from functools import cache
+from itertools import chain
 from typing import Final
 
-from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, UndefinedObjectError
 from mynode.relation.extensions import Additions, Collation
 from mynode.relation.names import INTERNAL, full_path, real_schema
-from mynode.sql.collations.locales import rules_of
+from mynode.sql.binding.derivation import implicit
+from mynode.sql.collations.locales import ICU, LIBC, rules_of
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import current_additions
 from mynode.sql.syntax import ast
-from mynode.values.types import TEXT, TEXTS, VARCHAR, Collating, SqlType, collated, uncollated
+from mynode.values.late import icu
+from mynode.values.types import (
+    DEFAULT_COLLATION,
+    FIXED_COLLATIONS,
+    TEXT,
+    TEXT_ARRAY,
+    VARCHAR,
+    Collating,
+    SqlType,
+    collated,
+    is_collatable,
+    keyed,
+    uncollated,
+)
 
+_OF_ICU: Final = "-x-icu"
 _FIRST_OID: Final = 12_400
 _NAMES: Final = (
     "C.utf8", "C.UTF-8", "unicode", "und-x-icu", "en-x-icu", "de-x-icu", "fr-x-icu", "it-x-icu", "nl-x-icu",
@@ -25,26 +41,37 @@ _NAMES: Final = (
     ),
 )  # fmt: skip
 """Their oids follow from their order, and are stored. Add names only at the end."""
+_FIRST_OF_ICU: Final = 14_000
+"""The other locales of ICU follow in its order. So another version of ICU must keep the oids of this one."""
 
 
 def _built_in(oid: int, name: str) -> Collation:
-    locale = "und" if name == "unicode" else name.removesuffix("-x-icu")
-    provider = "c" if locale == name else "i"
-    return Collation(oid, INTERNAL, name, provider, locale, rules_of(locale, is_deterministic=True))
+    locale = "und" if name == "unicode" else name.removesuffix(_OF_ICU)
+    provider = LIBC if locale == name else ICU
+    return Collation(oid, INTERNAL, name, provider, locale, rules_of(provider, locale))
 
 
 _BUILT_IN: Final = tuple(_built_in(*each) for each in enumerate(_NAMES, _FIRST_OID))
+_FIXED: Final = tuple(Collation(each.oid, INTERNAL, name, rules=each.rules) for name, each in FIXED_COLLATIONS.items())
+
+
+@cache
+def _others() -> dict[str, Collation]:
+    names = enumerate((tag + _OF_ICU for tag in icu.locales()), _FIRST_OF_ICU)
+    return {name: _built_in(oid, name) for oid, name in names if name not in _NAMES}
 
 
 def all_collations(additions: Additions) -> tuple[Collation, ...]:
-    """All but "C" and its aliases."""
-    return *_BUILT_IN, *additions.collations
+    """All but "default", "C" and its aliases."""
+    return *_BUILT_IN, *_others().values(), *additions.collations
 
 
 def look_up(additions: Additions, name: ast.CollationName) -> Collation | None:
     """The collation with this name, if there is one in its schema or on the search path."""
     schemas = full_path() if name.schema is None else (real_schema(name.schema),)
-    named = {each.schema: each for each in all_collations(additions) if each.name == name.name}
+    other = _others().get(name.name) if name.name.endswith(_OF_ICU) else None
+    known = (*_FIXED, *_BUILT_IN, *filter(None, (other,)), *additions.collations)
+    named = {each.schema: each for each in known if each.name == name.name}
     return next(filter(None, map(named.get, schemas)), None)
 
 
@@ -60,10 +87,41 @@ def find_collation(name: ast.CollationName) -> Collation:
     return found
 
 
-def collation_of(type_: SqlType, additions: Additions) -> Collation:
+def with_oid(oid: int, additions: Additions) -> Collation:
     """The collation of a type that has one."""
-    oid = (type_.collation or unreachable(f"{type_} has no collation")).oid
-    return next(each for each in all_collations(additions) if each.id == oid)
+    known = chain(_FIXED, additions.collations, _BUILT_IN, _others().values() if oid >= _FIRST_OF_ICU else ())
+    return next(each for each in known if each.id == oid)
+
+
+def _as_type_knows_it(found: Collation) -> Collating:
+    """A nondeterministic collation of an older release keeps its rules, because they decide which keys are unique."""
+    is_outdated = Collating(found.id, found.rules).is_older and found.is_deterministic
+    return Collating(found.id, rules_of(found.provider, found.locale) if is_outdated else found.rules)
+
+
+def default_collation() -> Collating:
+    """That of the current database."""
+    default = current_additions().default
+    return DEFAULT_COLLATION if default is None else Collating(DEFAULT_COLLATION.oid, default)
+
+
+def named(name: ast.CollationName) -> Collating:
+    """The collation with this name. Raises `UndefinedObjectError`."""
+    if name.is_fixed:
+        return FIXED_COLLATIONS.get(name.name) or default_collation()
+    return _as_type_knows_it(find_collation(name))
+
+
+def current(collation: Collating) -> Collating:
+    """The collation of an older column with today's rules."""
+    known = (*_BUILT_IN, *current_additions().collations) if collation.is_older else ()
+    found = next((each for each in known if each.id == collation.oid), None)
+    return collation if found is None else _as_type_knows_it(found)._replace(is_explicit=collation.is_explicit)
+
+
+def effective(collation: Collating | None) -> Collating:
+    """The rules to follow for texts with this collation."""
+    return default_collation() if collation is None else current(collation)._replace(is_explicit=False)
 
 
 def shown_name(collation: Collation) -> str:
@@ -74,15 +132,17 @@ def shown_name(collation: Collation) -> str:
 
 
 def collated_as(type_: SqlType, name: ast.CollationName) -> SqlType:
-    """The type with the named collation. Raises an `SqlError` if it cannot have one."""
-    found, plain = find_collation(name), uncollated(type_)
-    single = (plain.element or plain).base
-    if single not in TEXTS:
+    """The type with the named collation; keyed, so that its indexes have its order. Raises `SqlError`."""
+    if not is_collatable(type_):
         raise DatatypeMismatchError(f"collations are not supported by type {type_}", position=name.position)
-    if single not in (TEXT, VARCHAR) or plain.element is not None:
+    collation, plain = named(name), uncollated(type_)
+    is_sorted = collation.has_order and collation.oid != DEFAULT_COLLATION.oid and plain.base in (TEXT, VARCHAR)
+    if collation.is_deterministic and not is_sorted:
+        return collated(plain, implicit(collation))
+    if plain.base not in (TEXT, VARCHAR, TEXT_ARRAY):
         raise FeatureNotSupportedError(
-            f'collations other than "C" are not supported for type {type_}',
+            f"nondeterministic collations are not supported for type {type_}",
             position=name.position,
-            hint="Use TEXT or VARCHAR.",
+            hint="Use TEXT, VARCHAR or TEXT[].",
         )
-    return collated(plain, Collating(found.id, found.rules))
+    return keyed(plain, collation)

@@ -9,17 +9,19 @@ from typing import Final
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidObjectDefinitionError,
+    InvalidParameterValueError,
     SqlSyntaxError,
 )
 from mynode.relation.extensions import Collation
-from mynode.sql.collations.locales import rules_of
+from mynode.sql.collations.locales import ICU, LIBC, is_known, rules_of
 from mynode.sql.collations.objects import find_collation
 from mynode.sql.extensions.syntax import Option
 from mynode.sql.syntax import ast
+from mynode.values.late.collations import collator
 from mynode.values.text import parse_text
 from mynode.values.types import BOOLEAN
 
-_PROVIDERS: Final = {"libc": "c", "icu": "i"}
+_PROVIDERS: Final = {"libc": LIBC, "icu": ICU}
 _OPTIONS: Final = ("from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version")
 
 
@@ -37,20 +39,25 @@ def defined(draft: Collation, options: Sequence[Option]) -> Collation:
     provider = _PROVIDERS.get(values.get("provider", "libc").lower())
     if provider is None:
         raise InvalidObjectDefinitionError(f"unrecognized collation provider: {values['provider']}")
-    for needed in () if "locale" in values else ("locale",) if provider == "i" else ("lc_collate", "lc_ctype"):
+    for needed in () if "locale" in values else ("locale",) if provider == ICU else ("lc_collate", "lc_ctype"):
         if needed not in values:
             raise InvalidObjectDefinitionError(f'parameter "{needed}" must be specified')
     is_deterministic = bool(parse_text(values.get("deterministic", "true"), BOOLEAN))
-    if not is_deterministic and provider != "i":
+    if not is_deterministic and provider != ICU:
         raise FeatureNotSupportedError("nondeterministic collations not supported with this provider")
     locale = values["locale" if "locale" in values else "lc_collate"]
-    return replace(draft, provider=provider, locale=locale, rules=rules_of(locale, is_deterministic=is_deterministic))
+    ctype = values.get("lc_ctype") if provider == LIBC else None
+    for name in (locale, locale if ctype is None else ctype):
+        if not is_known(name, provider):
+            raise InvalidParameterValueError(f'could not create locale "{name}"', hint="pg_collation lists examples.")
+    rules = rules_of(provider, locale, ctype, is_deterministic=is_deterministic)
+    collator(rules)  # It checks the options.
+    return replace(draft, provider=provider, locale=locale, rules=rules, ctype=None if ctype == locale else ctype)
 
 
 def _copy(draft: Collation, name: ast.CollationName) -> Collation:
     if name.name == "default":
         raise InvalidObjectDefinitionError('collation "default" cannot be copied')
-    if name.is_of_code_points:
-        return draft
     model = find_collation(name)
-    return replace(draft, provider=model.provider, locale=model.locale, rules=model.rules)
+    rules = rules_of(model.provider, model.locale, model.ctype, is_deterministic=model.is_deterministic)
+    return replace(draft, provider=model.provider, locale=model.locale, rules=rules, ctype=model.ctype)

@@ -19,6 +19,7 @@ from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index, column_types
 from mynode.sql.binding.names import TableNames, cascade_notices, shown
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.catalog.index_methods import inverted_classes
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.dependents import finish, has_cascade
@@ -51,8 +52,9 @@ def _used(expressions: Iterable[Expression], additions: Additions) -> Additions:
     objects: dict[int, Added] = {}
     for node in with_pauses(expressions):
         names.update((extension_of(node.type), node.function.extension if isinstance(node, Call) else None))
-        if node.type.collation is not None:
-            objects.update({each.id: each for each in additions.collations if each.id == node.type.collation.oid})
+        for part in whole_type(node).parts() if additions.collations else ():
+            oid = part.collation and part.collation.oid
+            objects.update({each.id: each for each in additions.collations if each.id == oid})
         name = node.value if isinstance(node, Constant) else None
         if node.type in SEARCH_NAMES:
             objects.update({each.id: each for each in needed_for(node.type, name, additions).all()})
@@ -61,6 +63,7 @@ def _used(expressions: Iterable[Expression], additions: Additions) -> Additions:
         tuple(each for each in objects.values() if isinstance(each, Dictionary)),
         tuple(each for each in objects.values() if isinstance(each, Configuration)),
         tuple(each for each in objects.values() if isinstance(each, Collation)),
+        additions.default,
     )
 
 

@@ -50,6 +50,11 @@ def _like(column: Column, given: object, escape: str = "\\") -> Search:
     return _of_pattern(column, special.sub(lambda found: found[1] or _GAP, pattern))
 
 
+def _like_by_icu(column: Column, given: object, escape: str = "\\") -> Search:
+    """Trigrams have the same lower case as ICU, except for a final sigma and for a capital I with a dot."""
+    return _like(column, re.sub("[Σσςİ\u0307]", "%", str(given)), escape) if escape.isascii() else EVERYTHING
+
+
 def _regular(column: Column, given: object) -> Search:
     pattern = str(given)
     if len(pattern) > _LONGEST_PATTERN:
@@ -83,6 +88,8 @@ TERMS: Final = Terms(
     _terms,
     {
         **dict.fromkeys((("like", 0), ("ilike", 0), ("~~", 0), ("~~*", 0)), _like),
+        **dict.fromkeys((("ilike_ascii", 0), ("~~*_ascii", 0)), _like),
+        **dict.fromkeys((("ilike_icu", 0), ("~~*_icu", 0)), _like_by_icu),
         **dict.fromkeys((("=", 0), ("=", 1)), lambda column, text: all_of(map(column.has, _terms(text)))),
         **dict.fromkeys((("~", 0), ("~*", 0)), _regular),
         **dict.fromkeys((("%", 0), ("%", 1)), partial(_similar, "")),

@@ -93,13 +93,13 @@ def ordinal_of_label(type_: SqlType) -> Function:
 
 
 FOLDED: Final = Function("folded", (CITEXT,), TEXT, operator.attrgetter("folded"), "{0}.folded")
-"""The sort key of a CITEXT, or of a text with a collation."""
+"""The sort key of a CITEXT, or of a keyed text."""
 JSONB_ORDER: Final = Function("jsonb_order", (JSONB,), BYTEA, operator.attrgetter("order"), "{0}.order")
 
 
 def is_folded(type_: SqlType) -> bool:
     """Whether `FOLDED` applies to values of this type."""
-    return type_.base is CITEXT or (type_.collation is not None and type_.element is None)
+    return type_.base is CITEXT or (type_.is_keyed and type_.element is None)
 
 
 def as_in_python(type_: SqlType) -> Iterator[Function]:

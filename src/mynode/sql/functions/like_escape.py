@@ -13,7 +13,7 @@ _ESCAPED_ESCAPE: Final = "\ud800"
 """A lone surrogate, which no text contains."""
 
 
-def _like_escape(pattern: str, escape: str) -> str:
+def like_escape(pattern: str, escape: str) -> str:
     """The same pattern with the backslash as its escape character."""
     check_escape(escape)
     if escape == "\\":
@@ -25,4 +25,4 @@ def _like_escape(pattern: str, escape: str) -> str:
     return pattern
 
 
-FUNCTIONS: Final = (Function("like_escape", (TEXT, TEXT), TEXT, _like_escape),)
+FUNCTIONS: Final = (Function("like_escape", (TEXT, TEXT), TEXT, like_escape),)

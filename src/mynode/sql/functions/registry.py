@@ -32,7 +32,7 @@ from functools import lru_cache, partial, reduce
 from typing import TYPE_CHECKING, Final, NamedTuple
 
 from mynode.base.process.imports import LateModule
-from mynode.base.sql_errors import AmbiguousFunctionError, IndeterminateCollationError, SqlError, UndefinedFunctionError
+from mynode.base.sql_errors import AmbiguousFunctionError, SqlError, UndefinedFunctionError
 from mynode.relation.names import SearchPath
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
@@ -186,8 +186,6 @@ def all_functions() -> Sequence[Function]:
 
 def resolve_operator(symbol: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
-    if any(type_.collation for type_ in types):
-        types = _of_one_collation(symbol, types, position)
     chosen = search.among(_operators_for(symbol, tuple(types), search.untyped_parameter, installed(search.schemas)))
     if len(chosen) == 1:
         return chosen[0]
@@ -209,19 +207,6 @@ def undefined_operator(symbol: str, types: Sequence[SqlType], position: int, *, 
         position=position,
         hint="Use AND." if symbol == "&&" and BOOLEAN in types else hint,
     )
-
-
-def _of_one_collation(symbol: str, types: Sequence[SqlType], position: int) -> Sequence[SqlType]:
-    """A text without a collation is compared by that of the other operand."""
-    (first, *others) = (type_ for type_ in types if type_.collation)
-    if any(other.collation != first.collation for other in others):
-        raise IndeterminateCollationError(
-            "could not determine which collation to use for string comparison",
-            position=position,
-            hint="Use the COLLATE clause to set the collation explicitly.",
-        )
-    is_comparison = symbol in ("=", "<>", "<", "<=", ">", ">=")
-    return [first if is_comparison and find_cast(type_, first, CastLevel.IMPLICIT) else type_ for type_ in types]
 
 
 def resolve_function(name: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
@@ -284,7 +269,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
 
 def _is_own_array(type_: SqlType) -> bool:
     element = type_.element
-    is_own = element is not None and (element is CITEXT or bool(element.labels or element.fields))
+    is_own = element is not None and (is_folded(element) or bool(element.labels or element.fields))
     return is_own and is_comparable(type_)
 
 

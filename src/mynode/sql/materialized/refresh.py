@@ -40,6 +40,8 @@ from mynode.sql.execution.spool import Spool
 from mynode.sql.materialized.syntax import Refresh
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.syntax import ast
+from mynode.values.padding import changed_rows, for_parts
+from mynode.values.text import text_parser
 from mynode.values.types import Row
 
 
@@ -111,9 +113,10 @@ def _replace(old: Table, new: Table, context: ExecutionContext) -> None:
 
 
 def _run_query(table: Table, take: Callable[[list[Row]], None], context: ExecutionContext) -> None:
+    with_keys = [for_parts(each.type, text_parser) if each.type.is_keyed else None for each in table.columns]
     with as_owner(table, context):
         for batch in run_nested("", ast.QueryOfMaterialized(ast.TableName(table.schema, table.name, 0), 0), context):
-            take(batch)
+            take(changed_rows(batch, with_keys) if any(with_keys) else batch)
     if current_table(context.transaction, table.key) != table:
         raise ObjectInUseError(f'materialized view "{table.name}" was changed by its own query')
 

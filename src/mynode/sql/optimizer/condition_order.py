@@ -18,6 +18,7 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.pausing import with_pauses
+from mynode.sql.binding.collating import SORT_KEY, without_variant
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.patterns import PATTERNS
@@ -110,6 +111,8 @@ def _is_trivial(call: Call) -> bool:
         return False
     if (function.is_operator and function.name in COMPARISONS) or function.inline == "{0}" or is_widening(call):
         return True
+    if function.name == SORT_KEY:
+        return True
     types = {call.type.category, *(each.type.category for each in call.arguments)}
     is_rounded = function.name == f"{CAST_SYMBOL}{FLOAT}" and types == {Category.NUMBER}
     return (not call.arguments or is_rounded or types <= {Category.TIME, Category.INTERVAL}) and is_steady(call)
@@ -117,7 +120,11 @@ def _is_trivial(call: Call) -> bool:
 
 def _is_test(call: Call, names: Sequence[str]) -> bool:
     """Reading a member of JSON, unlike one of JSONB, can fail."""
-    is_known = call.function.name in names and not call.function.routine and call.arguments[0].type is not JSON
+    is_known = (
+        without_variant(call.function.name) in names
+        and not call.function.routine
+        and call.arguments[0].type is not JSON
+    )
     return is_known and all(map(is_steady, call.arguments[1:]))
 
 

@@ -26,6 +26,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_column, as_implicit
 from mynode.sql.binding.late import spellings
+from mynode.sql.binding.whole_types import COLLATE
 from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
@@ -81,6 +82,8 @@ def _fold(expression: Expression) -> Expression | None:
     if isinstance(expression, (Constant, ParameterValue, ColumnValue)):
         return None
     match expression:
+        case Call(function, (operand,)) if function.name == COLLATE:
+            return operand
         case Call(_, (ColumnValue(),)):
             return as_column(expression) or as_implicit(expression)
         case Call(function, (operand,)) if is_cast_to_text(function) and (text := text_in(operand)):
@@ -118,7 +121,7 @@ def _hides_key(test: Expression) -> bool:
 
 
 def is_cast_to_text(function: Function) -> bool:
-    """Whether it is the built-in cast to a plain TEXT. COLLATE has the same name."""
+    """Whether it is the built-in cast to a plain TEXT. That to a keyed one has the same name."""
     return function.name == _TO_TEXT and function.routine is None and function.result is TEXT
 
 

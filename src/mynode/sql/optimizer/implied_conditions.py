@@ -18,6 +18,7 @@ from collections.abc import Iterator, Set
 from typing import TypeGuard
 
 from mynode.base.pausing import with_pauses
+from mynode.sql.binding.collating import SORT_KEY
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.patterns import PATTERNS, cannot_fail
@@ -67,7 +68,7 @@ def _is_harmless(part: Expression) -> bool:
     match part:
         case Call(function, (ColumnValue(), Constant(str(pattern)), *escape)) if function in PATTERNS:
             return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
-    if is_widening(part):
+    if is_widening(part) or (isinstance(part, Call) and part.function.name == SORT_KEY):
         return _is_harmless(part.arguments[0])
     return isinstance(part, (ColumnValue, Constant, ParameterValue, OuterValue))
 

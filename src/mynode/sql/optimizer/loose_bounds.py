@@ -4,6 +4,7 @@
 |---|---|
 | `name LIKE 'ab%'` | a range; see `prefix_ranges` |
 | `at::date = $1`, and other conditions that convert the key | see `converted_bounds` |
+| `name = 'a'`, if the key is the sort key of a collation | `sort_key(name) = sort_key('a')` |
 | `done`, `NOT done`, `done IS TRUE` | `done = true` or `done = false` |
 | `error IS NOT NULL`, if statistics show that it seldom holds | the range of all values |
 """
@@ -14,10 +15,12 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.binding.collating import SORT_KEY
 from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.optimizer.comparisons import IS_NOT_NULL, Comparison
+from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, Comparison, comparisons
 from mynode.sql.optimizer.estimate import has_statistics
+from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.late import converted_bounds
 from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
@@ -38,6 +41,9 @@ _OF_OTHER_ORDERS: Final = (*ENUM_ORDERS.values(), "<<", "<<=", ">>", ">>=")
 
 def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Expression]) -> Iterator[Comparison]:
     """The comparisons of these keys that follow from the conditions."""
+    for key in keys:
+        if isinstance(key, Call) and key.function.name == SORT_KEY:
+            yield from _of_sort_key(key, parts)
     for part in parts:
         match part:
             case Call() | InList() if part not in keys:
@@ -50,6 +56,13 @@ def loose_bounds(scan: plan.Scan, keys: Sequence[Expression], parts: Sequence[Ex
                 yield Comparison(operand, "=", (Constant(truth, BOOLEAN),), part)
             case Not(operand) | operand if operand in keys:
                 yield Comparison(operand, "=", (Constant(operand is part, BOOLEAN),), part)
+
+
+def _of_sort_key(key: Call, parts: Sequence[Expression]) -> Iterator[Comparison]:
+    for test in comparisons(parts):
+        if test.operator in EQUALITIES and test.operand == key.arguments[0]:
+            values = tuple(folded(Call(key.function, (value,))) for value in test.values)
+            yield Comparison(key, test.operator, values, test.source)
 
 
 def _may_convert(keys: Sequence[Expression], condition: Expression) -> bool:

@@ -15,6 +15,7 @@ from mynode.base.limits import MAX_INDEX_COLUMNS, MAX_PARTITION_LEVELS
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     CheckViolationError,
+    CollationMismatchError,
     DatatypeMismatchError,
     DuplicateColumnError,
     DuplicateTableError,
@@ -55,7 +56,7 @@ from mynode.sql.schema.known_conditions import never_false, never_null
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.arrays import elements
-from mynode.values.types import Row, has_rows, is_comparable, is_stored
+from mynode.values.types import Row, has_rows, is_comparable, is_stored, uncollated
 
 # --- while the statement is planned -----------------------------------------------------------------------------------
 
@@ -175,6 +176,8 @@ def _check_column(wanted: Column, parent: Table, table: Table) -> None:
     if ordinal is None:
         raise DatatypeMismatchError(f'child table is missing column "{name}"')
     own = table.columns[ordinal]
+    if uncollated(own.type) == uncollated(wanted.type) and own.type != wanted.type:
+        raise CollationMismatchError(f'child table "{table.name}" has different collation for column "{name}"')
     if (own.type, own.domain and own.domain.oid) != (wanted.type, wanted.domain and wanted.domain.oid):
         raise DatatypeMismatchError(f'child table "{table.name}" has different type for column "{name}"')
     if wanted.not_null and not own.not_null:

@@ -1,7 +1,7 @@
 """The hash of a partition key. It has PostgreSQL's values, because a dump loads rows straight into each partition.
 
 Two kinds of values differ. PostgreSQL hashes the oids of enumerated values, which change with every restore; so
-pg_dump loads such rows through the partitioned table. And it hashes ICU's sort keys for a nondeterministic collation.
+pg_dump loads such rows through the partitioned table. And its sort keys for nondeterministic collations can differ.
 """
 
 from __future__ import annotations
@@ -79,7 +79,7 @@ def has_new_hash(type_: SqlType) -> bool:
 def _new_hash(type_: SqlType) -> Callable[[Any], int] | None:
     if type_.subtype is not None:
         return partial(_of_ranges, subtype=type_.subtype.base)
-    return _of_collated if type_.collation is not None and type_.element is None else _BY_TYPE.get(type_)
+    return _of_collated if type_.is_keyed and type_.element is None else _BY_TYPE.get(type_)
 
 
 def _hash(value: Value, type_: SqlType, is_older: bool = False) -> int:

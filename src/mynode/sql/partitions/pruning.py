@@ -17,6 +17,7 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.functions.comparison import MIRRORED
+from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.partitions.tree import Node, Span
 from mynode.sql.plan.expressions import (
@@ -33,12 +34,14 @@ from mynode.sql.plan.expressions import (
     is_fixed,
 )
 from mynode.values.arrays import elements
-from mynode.values.types import BOOLEAN, UNKNOWN, Row, SqlType, holds_the_same
+from mynode.values.types import ANY, BOOLEAN, TEXT, TEXTS, UNKNOWN, Row, SqlType, holds_the_same
 
 Evaluate: TypeAlias = Callable[[Expression], Row]
 """Returns the value of an expression that does not depend on the row, in a tuple; () if it is not known yet."""
 
 _MOST_KEYS: Final = 10_000
+_ORDERS: Final = ("<", "<=", ">", ">=")
+_TEXT_OF: Final = Function("text_of", (ANY,), TEXT, str)
 
 
 class _Test(Frozen):
@@ -55,7 +58,7 @@ class Pruning:
         columns: the columns that the conditions use, by name.
 
     Attributes:
-        keys: the table's partition key, made of these columns.
+        keys: the table's partition key, made of these columns, as its partitions are sorted.
     """
 
     __slots__ = ("_alternatives", "_node", "_tests", "keys")
@@ -63,8 +66,13 @@ class Pruning:
     def __init__(self, node: Node, conditions: Sequence[Expression], columns: Mapping[str, PlanColumn]) -> None:
         self._node = node
         keys = bound_index(node.table, node.key_index, [columns[each.name] for each in node.table.columns]).keys
-        self.keys = tuple(map(folded, keys))
-        self._tests = [[test for part in conditions if (test := _test(part, key))] for key in self.keys]
+        plain = tuple(map(folded, keys))
+        sorts = node.sort_functions or [None] * len(plain)
+        self.keys = tuple(key if sort is None else Call(sort, (key,)) for key, sort in zip(plain, sorts, strict=True))
+        self._tests = [
+            [test for part in conditions if (test := _test(part, key) if key is own else _sorted_test(part, key, own))]
+            for key, own in zip(plain, self.keys, strict=True)
+        ]
         self._alternatives = [
             [Pruning(node, conjuncts(operand), columns) for operand in with_pauses(part.operands)]
             for part in conditions
@@ -162,6 +170,15 @@ def _test(condition: Expression, key: Expression) -> _Test | None:
         case IsTruth(operand, truth) if operand == key:
             return _Test("=", (Constant(truth, BOOLEAN),))
     return _Test("=", (Constant(True, BOOLEAN),)) if condition == key else None
+
+
+def _sorted_test(condition: Expression, key: Expression, sort_key: Expression) -> _Test | None:
+    """For ranges in the order of a collation. Only a comparison of sort keys follows that."""
+    if (test := _test(condition, key)) is not None:
+        return None if test.operator in _ORDERS else test
+    if key.type in TEXTS and (test := _test(condition, sort_key)) is not None and test.operator in _ORDERS:
+        return _Test(test.operator, (Call(_TEXT_OF, test.values),))
+    return None
 
 
 def _have_one_order(key: SqlType, value: SqlType) -> bool:

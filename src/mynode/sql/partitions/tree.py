@@ -13,7 +13,7 @@ from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
-from itertools import count
+from itertools import count, cycle
 from operator import itemgetter
 from typing import TypeAlias
 
@@ -29,13 +29,19 @@ from mynode.relation.records import decode_record
 from mynode.relation.rows import values_at
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partition, Partitioning, Table
 from mynode.sql.binding.bound_trees import loaded, written_text
+from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.index_expressions import column_types
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames
+from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
 from mynode.sql.partitions.hashing import has_new_hash, hash_of_key
+from mynode.sql.plan.expressions import Constant
 from mynode.sql.syntax import ast
+from mynode.values.citext import Collated
 from mynode.values.key_codec import encode_value
-from mynode.values.rules import FUNCTIONS, own_rules
+from mynode.values.rules import COLLATIONS, FUNCTIONS, differing, own_rules
+from mynode.values.text import parse_text
 from mynode.values.types import Row, SqlType, Value
 
 Span: TypeAlias = tuple[bytes, bytes]
@@ -112,7 +118,9 @@ class Node:
     @cached_property
     def has_own_rules(self) -> bool:
         """Whether this node computes the keys by which the rows were placed (`binding.index_rules`)."""
-        return not self.key_index.has_rules or index_expressions().is_own(self.table, self.key_index)
+        if not self.key_index.has_rules:
+            return COLLATIONS not in differing(self.partitioning.rules)
+        return index_expressions().is_own(self.table, self.key_index)
 
     @cached_property
     def is_outdated(self) -> bool:
@@ -138,8 +146,20 @@ class Node:
         compute = index_expressions().compiled(table, index)
         return lambda row: key_of((*row, *(compute(row) or ())))
 
+    @cached_property
+    def sort_functions(self) -> Sequence[Function | None]:
+        """For each column of the key, what gives it the order of its collation. Empty if none needs that."""
+        samples = [Constant(None, each.base, each) for each in self.key_types]
+        if self.partitioning.strategy != "range" or not has_collations(samples):
+            return ()
+        found = [None if each.type.is_keyed else collations.sort_function(each.type, (each,), 0) for each in samples]
+        return found if any(found) else ()
+
     def encoded(self, key: Sequence[Value]) -> bytes:
         """A key or its first values. A label of an enumerated type counts as its number."""
+        if self.sort_functions:
+            pairs = zip(key, self.sort_functions, strict=False)
+            key = [value if value is None or each is None else each.implementation(value) for value, each in pairs]
         if len(key) == 1 and not self.key_types[0].labels:
             return encode_value(key[0])
         return b"".join(
@@ -154,7 +174,11 @@ class Node:
     @cached_property
     def bound(self) -> Row:
         """The values in its bound; see `Partition`."""
-        return () if self.table.partition is None else decode_record(self.table.partition.values)
+        values = () if self.table.partition is None else decode_record(self.table.partition.values)
+        if self.parent is None or not any(isinstance(each, Collated) for each in values):
+            return values
+        pairs = zip(values, cycle(self.parent.key_types), strict=False)  # They can have the keys of an older release.
+        return tuple(parse_text(each.text, type_.base) if isinstance(each, Collated) else each for each, type_ in pairs)
 
     @cached_property
     def hashed(self) -> tuple[int, int]:
@@ -303,6 +327,8 @@ def with_own_rules(table: Table) -> Table:
     partitioning = table.partitioning or unreachable(f"{table.name} is partitioned")
     index = key_index(table, partitioning.keys)
     rules = index_expressions().rules(table, index) if index.has_rules else own_rules((FUNCTIONS,))
+    if Node(table).sort_functions:
+        rules = own_rules({COLLATIONS, *dict(rules)})
     return replace(table, partitioning=replace(partitioning, rules=rules))
 
 

@@ -36,6 +36,7 @@ from mynode.relation.roles import SELECT
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.derivation import as_implicit_type
 from mynode.sql.binding.late import policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, domain_named, resolve_type
 from mynode.sql.binding.notes import Merged, current_notes, note_columns, note_meaning
@@ -195,7 +196,7 @@ class FromPlanner:
             wholes = (
                 entry_types(call.declared)
                 if call.declared and len(returned) > 1
-                else [whole_type(call)] * len(returned)
+                else [as_implicit_type(whole_type(call))] * len(returned)
             )
             pairs = zip(returned, wholes, strict=True)
             columns += [

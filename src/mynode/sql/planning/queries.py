@@ -29,9 +29,12 @@ from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
 from mynode.sql import plan
+from mynode.sql.binding.aggregate_calls import sort_key
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import common_type
+from mynode.sql.binding.collating import check_decided, without_order
+from mynode.sql.binding.derivation import as_implicit_type
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.open_types import settled
 from mynode.sql.binding.padding import as_alternatives
@@ -49,6 +52,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
     walk,
+    with_children,
 )
 from mynode.sql.planning import plain_rows, recursion, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
@@ -358,15 +362,17 @@ class QueryPlanner:
         self, node: plan.QueryNode, outputs: Sequence[Output], keys: Sequence[plan.SortKey], query: ast.Query
     ) -> plan.QueryNode:
         """SELECT DISTINCT. It is sorted after the duplicates are removed, so ORDER BY can use only selected values."""
+        for output in outputs:
+            check_decided(output.value, "string hashing")
         computed = self._projected(node, outputs)
         columns = dict(reversed(list(zip(computed.values, computed.columns, strict=True))))
         sorted_keys: list[plan.SortKey] = []
         for key, item in zip(keys, query.order_by, strict=True):
-            if key.value not in columns:
+            if (value := without_order(key.value)) not in columns:
                 raise InvalidColumnReferenceError(
                     "for SELECT DISTINCT, ORDER BY expressions must appear in select list", position=item.position
                 )
-            sorted_keys.append(replace(key, value=ColumnValue(columns[key.value])))
+            sorted_keys.append(_by_column(key, columns[value]))
         distinct = plan.Distinct(computed)
         ordered = plan.Sort(distinct, tuple(sorted_keys)) if sorted_keys else distinct
         return self._limited(ordered, query, sorted_keys)
@@ -402,8 +408,9 @@ class QueryPlanner:
                 if not isinstance(node, ast.Default):
                     cells.append(binder.bind(node))
                     pending[row] += binder.take_pending()
+            cells = list(self._calls.agreed(cells))
             common = common_type([cell.type for cell in cells], "VALUES", values.position)
-            whole, nullable = shared(map(whole_type, cells), common), any(map(is_nullable, cells))
+            whole, nullable = as_implicit_type(shared(map(whole_type, cells), common)), any(map(is_nullable, cells))
             columns[at] = self._ids.column(f"column{at + 1}", common, nullable=nullable, declared=whole)
             return [
                 self._calls.coerced(cell, common, CastLevel.IMPLICIT, node.position)
@@ -427,14 +434,7 @@ class QueryPlanner:
     def _sort_keys(
         self, items: Iterable[ast.OrderItem], outputs: Sequence[Output], binder: Binder
     ) -> tuple[plan.SortKey, ...]:
-        return tuple(
-            plan.SortKey(
-                ordered_by(item.expression, outputs, binder),
-                item.descending,
-                item.descending if item.nulls_first is None else item.nulls_first,
-            )
-            for item in items
-        )
+        return tuple(sort_key(ordered_by(item.expression, outputs, binder), item) for item in items)
 
     def _limited(self, node: plan.QueryNode, query: ast.Query, keys: Sequence[plan.SortKey]) -> plan.QueryNode:
         """The node with LIMIT and OFFSET. `keys` are the ORDER BY keys, for WITH TIES."""
@@ -460,16 +460,23 @@ class QueryPlanner:
 
         So a volatile expression, as in `ORDER BY random()`, is computed once for each row.
         """
-        extra = [key.value for key in keys if not any(key.value is output.value for output in outputs)]
+        values = [without_order(key.value) for key in keys]
+        extra = [value for value in values if not any(value is output.value for output in outputs)]
         computed = self._projected(node, [*outputs, *(Output("?column?", value) for value in extra)])
         columns = list(zip(computed.values, computed.columns, strict=True))
         sorted_keys = tuple(
-            replace(key, value=next(ColumnValue(column) for value, column in columns if value is key.value))
-            for key in keys
+            _by_column(key, next(column for each, column in columns if each is value))
+            for key, value in zip(keys, values, strict=True)
         )
         limited = self._limited(plan.Sort(computed, sorted_keys), query, sorted_keys)
         selected = computed.columns[: len(outputs)]
         return plan.Project(limited, tuple(map(ColumnValue, selected)), selected)
+
+
+def _by_column(key: plan.SortKey, column: PlanColumn) -> plan.SortKey:
+    """The key for rows that have its value in this column."""
+    value = ColumnValue(column)
+    return replace(key, value=value if without_order(key.value) is key.value else with_children(key.value, (value,)))
 
 
 def _check_order(distinct_on: Sequence[Expression], keys: Sequence[plan.SortKey], query: ast.Query) -> None:
@@ -478,8 +485,8 @@ def _check_order(distinct_on: Sequence[Expression], keys: Sequence[plan.SortKey]
     for key, item in zip(keys, query.order_by, strict=True):
         if not wanted:
             return
-        if key.value not in distinct_on:
+        if (value := without_order(key.value)) not in distinct_on:
             raise InvalidColumnReferenceError(
                 "SELECT DISTINCT ON expressions must match initial ORDER BY expressions", position=item.position
             )
-        wanted.discard(key.value)
+        wanted.discard(value)

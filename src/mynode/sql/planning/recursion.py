@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from graphlib import CycleError, TopologicalSorter
 
 from mynode.base.frozen import Frozen
@@ -19,6 +20,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql import plan
 from mynode.sql.binding.coercion import matching_type
+from mynode.sql.binding.collating import unkeyed
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -175,6 +178,7 @@ def recursion(
     if len(values) != len(first.columns):
         position = terms.operands[1].position
         raise SqlSyntaxError("each UNION query must have the same number of columns", position=position)
+    values = [each if own.type is each.type else unkeyed(each) for own, each in zip(first.columns, values, strict=True)]
     pairs = zip(first.columns, values, strict=True)  # A NAME is a TEXT already, and a TEXT must not be cut.
     types = [TEXT if (column.type, value.type) == (NAME, TEXT) else column.type for column, value in pairs]
     for number, (type_, value) in enumerate(zip(types, values, strict=True), 1):
@@ -188,6 +192,8 @@ def recursion(
             )
     alike = zip(first.columns, values, types, strict=True)
     wholes = [shared((column.whole_type, whole_type(value)), type_) for column, value, type_ in alike]
+    if any(each.collation for each in wholes):
+        wholes = list(map(partial(collations.of_recursion, table), first.columns, wholes))
     calls, starts = TypedCalls(parameters), column_values(first, parameters)
     if any(has_chars(each) for each in types):
         first = with_types(first, starts, wholes, calls, ids, table.position)

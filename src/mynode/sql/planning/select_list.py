@@ -16,7 +16,9 @@ from mynode.base.sql_errors import (
     WindowingError,
 )
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.collating import check_decided
 from mynode.sql.binding.column_names import implied_name
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.notes import current_notes, note_columns, note_meaning, note_row
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -94,6 +96,7 @@ def outputs_of(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Outpu
             note_meaning(item, [(each.name, each.value) for each in outputs])
         return outputs
     value = binder.bind(item.expression)
+    value = binder.settled(value) if isinstance(item.expression, ast.Collate) else value
     return [Output(item.alias or implied_name(item.expression), value, whole_type(value), item.expression)]
 
 
@@ -102,27 +105,31 @@ def _expanded(item: ast.SelectItem, scope: Scope, binder: Binder) -> list[Output
         if item.table is None and not scope.sources:
             raise SqlSyntaxError("SELECT * with no tables specified is not valid", position=item.position)
         if item.table is not None and not scope.has_source(item.table):  # It can be a table of an outer query.
-            return _entries(binder.row_to_take_apart(item), item.position)
+            return _entries(binder.row_to_take_apart(item), item.position, binder)
         known = scope.columns() if item.table is None else scope.source(item.table, item.position).columns
         columns = [column for column in known if not column.name.startswith(HIDDEN)]
         binder.bare_columns.extend((column, item.position) for column in columns)
         scope.note_read(columns)
         note_columns(columns)
-        return [Output(column.name, ColumnValue(column), column.whole_type) for column in columns]
+        return _outputs([(column.name, ColumnValue(column)) for column in columns], binder)
     assert isinstance(item.expression, ast.Field)
-    return _entries(binder.row_to_take_apart(item.expression), item.position)
+    return _entries(binder.row_to_take_apart(item.expression), item.position, binder)
 
 
-def _entries(row: Expression, position: int) -> list[Output]:
+def _entries(row: Expression, position: int, binder: Binder) -> list[Output]:
     if not row.type.origin:
         note_row(row)
-    return [Output(name, entry, whole_type(entry)) for name, entry in all_entries(row, position)]
+    return _outputs(all_entries(row, position), binder)
+
+
+def _outputs(named: Sequence[tuple[str, Expression]], binder: Binder) -> list[Output]:
+    return [Output(name, value := binder.of_column(each), whole_type(value)) for name, each in named]
 
 
 def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, clause: str = "ORDER BY") -> Expression:
     """The value of an ORDER BY item. A number is a position in the select list; a name is looked up there first."""
     if isinstance(node, ast.Collate) and isinstance(node.operand, (ast.ColumnReference, ast.IntegerLiteral)):
-        return binder.collated(ordered_by(node.operand, outputs, binder, clause), node.collation)
+        return collations.with_name(ordered_by(node.operand, outputs, binder, clause), node.collation, binder.settled)
     selected = _by_position(node, outputs, clause)
     if isinstance(node, ast.FunctionCall) and node.name == "user" and not node.arguments:  # It can be an alias.
         selected = _by_name(ast.ColumnReference(None, node.name, node.position), outputs, clause)
@@ -131,7 +138,8 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
     if selected is not None:
         return selected
     value = binder.value(node)
-    return next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
+    same = next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
+    return same if same is value or whole_type(same) == whole_type(value) else value
 
 
 def with_own_keys(select: ast.Select, outputs: Sequence[Output], scope: Scope) -> list[Output]:
@@ -162,6 +170,7 @@ def group_items(select: ast.Select, outputs: Sequence[Output], scope: Scope, bin
     for item, first in zip(select.group_by, firsts, strict=True):
         if item is first:
             values[id(item)] = _grouped_by(item, outputs, scope, binder)
+            check_decided(values[id(item)], "string hashing")
         elif (notes := current_notes()) is not None:
             notes.add_twin(item, first)
     return [values[id(first)] for first in firsts]

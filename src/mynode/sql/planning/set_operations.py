@@ -8,6 +8,7 @@ from dataclasses import replace
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import common_type
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -34,6 +35,8 @@ def set_operation(
     def operated() -> plan.QueryNode:
         calls = TypedCalls(parameters)
         wholes = [shared((side.columns[at].whole_type for side in not_combined), each) for at, each in enumerate(types)]
+        is_compared = operation.distinct or operation.operator is not ast.SetOperator.UNION
+        wholes = [collations.of_combined(each, is_compared, position) if each.collation else each for each in wholes]
         typed = [
             with_types(side, column_values(side, parameters), wholes, calls, ids, position) for side in not_combined
         ]

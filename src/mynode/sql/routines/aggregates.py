@@ -20,6 +20,8 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import identity
 from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.collating import unkeyed
+from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes, taking_notes
@@ -27,6 +29,7 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
+from mynode.sql.binding.whole_types import collation_of
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Aggregate, Function
@@ -46,7 +49,7 @@ from mynode.sql.routines.resolution import Choice, argument_types, arguments_of,
 from mynode.sql.syntax import ast
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import ANY_ARRAY, INET, SqlType, Value, array_of
+from mynode.values.types import ANY_ARRAY, INET, Collating, SqlType, Value, array_of, collated, is_collatable
 
 _NO_VALUE: Final = ()
 """The state before the first row, without INITCOND. Other states are tuples of one value."""
@@ -71,17 +74,20 @@ def bind_aggregate(
     CALLED.get([]).append((choice.routine, node))
     if (notes := current_notes()) is not None:
         notes.add_routine(node, choice.routine)
-    key = (Aggregate, choice.routine.id, session_context(), *[each.whole for each in choice.types])
+    collation = implicit(collation_of(map(unkeyed, arguments)))
+    key = (Aggregate, choice.routine.id, session_context(), collation, *[each.whole for each in choice.types])
     with taking_notes() if notes else nullcontext():  # Its functions are not those of a definition that calls it.
-        return catalog.derived.setdefault(key, _aggregate(choice, catalog)), values  # Equal calls must be equal.
+        new = _aggregate(choice, catalog, collation)
+    return catalog.derived.setdefault(key, new), values  # Equal calls must be equal.
 
 
-def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
+def _aggregate(choice: Choice, catalog: Catalog, collation: Collating | None) -> Aggregate:
     routine = choice.routine
     parts = routine.aggregation or unreachable("an aggregate was chosen")
     inputs = [each.type for each in choice.types]
     state = _actual(parts.state, choice.element, catalog)
-    transition = _stored_step(parts.transition, [state, *inputs], catalog)
+    wholes = [collated(each, collation) if is_collatable(each) else each for each in (state, *inputs)]
+    transition = _stored_step(parts.transition, wholes, catalog)
     is_strict, advance = transition.function.strict, transition.compiled()
 
     def step(context: ExecutionContext, held: tuple[Value, ...], rows: Sequence[Record]) -> tuple[Value, ...]:
@@ -100,7 +106,7 @@ def _aggregate(choice: Choice, catalog: Catalog) -> Aggregate:
     then = None
     if parts.final is not None:
         extra = inputs if parts.final_takes_arguments else []
-        final = _stored_step(parts.final, [state, *extra], catalog)
+        final = _stored_step(parts.final, wholes[: 1 + len(extra)], catalog)
         finish, nulls = final.compiled(), (None,) * len(extra)
         then = Function(
             routine.name,
@@ -131,7 +137,9 @@ class _Step:
 
     def __init__(self, name: ast.TableName, types: Sequence[SqlType], routine: int | None = None) -> None:
         ids = ColumnIds()
-        self._columns = tuple(ids.column(f"a{ordinal}", type_, nullable=True) for ordinal, type_ in enumerate(types))
+        self._columns = tuple(
+            ids.column(f"a{at}", whole.base, nullable=True, declared=whole) for at, whole in enumerate(types)
+        )
         arguments = tuple(ast.ColumnReference(None, column.name, 0) for column in self._columns)
         node = ast.FunctionCall(name.name, arguments, False, False, None, (), 0, routine=routine)
         node = replace(node, is_built_in=True) if name.schema == "pg_catalog" else replace(node, schema=name.schema)
@@ -143,16 +151,16 @@ class _Step:
             )
         else:
             call = Binder(Scope((Source("", self._columns),)), ParameterTypes({}), ids, "aggregates").bind(node)
-        if not isinstance(call, Call):
+        if not isinstance(call := unkeyed(call), Call):
             raise InvalidFunctionDefinitionError(f"{name} cannot be a part of an aggregate")
-        self.call, self.function = call, call.function
+        self.call, self.function, self._name = call, call.function, name.name
 
     def compiled(self) -> RowsFunction:
         return Compiler(self._columns).rows(None, (self.call,))
 
     @property
     def reference(self) -> int | str:
-        return self.function.name if self.function.routine is None else self.function.routine.id
+        return self._name if self.function.routine is None else self.function.routine.id
 
 
 def _stored_step(function: int | str, types: Sequence[SqlType], catalog: Catalog) -> _Step:

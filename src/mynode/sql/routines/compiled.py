@@ -16,6 +16,7 @@ from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.collating import unkeyed
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import SEARCHED, TableNames
 from mynode.sql.binding.padding import padded
@@ -43,7 +44,7 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> 
     token = CALLED.set(calls)
     try:
         tree, value = sql.value(Binder(Scope(), parameters_of(sql, types), ColumnIds(), "this place"))
-        value = folded(padded(value))
+        value = folded(padded(unkeyed(value)))
     except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
         return None
     finally:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from copy import copy
 from dataclasses import replace
 from functools import partial
 from itertools import repeat
@@ -62,11 +63,14 @@ from mynode.values.types import (
     REGCLASS,
     TEXT,
     VOID,
+    Collating,
     ObjectId,
     Row,
     SqlType,
     Value,
     array_of,
+    collated,
+    is_collatable,
     is_composite,
     python_types,
     record_of,
@@ -124,11 +128,20 @@ class DataType:
         self.whole = whole_of(declared, domain)
         if fields and domain is None:
             self.whole = with_whole_parts(self.type, tuple(each.whole for each in fields))
-        self.seen = self.whole if self.whole.domain or has_chars(self.type) else self.type
-        self.exact = declared if domain is None and declared is not RECORD else None
+        matters = self.whole.domain or has_chars(self.type) or any(part.collation for part in self.whole.parts())
+        self.seen = self.whole if matters else self.type
+        self.exact = collated(declared, None) if domain is None and declared is not RECORD else None
         self.names = tuple(name for name, _ in declared.fields)
         self.fields = fields or [DataType(field) for _, field in declared.fields]
         self._converters: dict[object, _Convert] = {}
+
+    def collated(self, collation: Collating | None) -> DataType:
+        """The type of a variable that has this collation, if it is a text. With None, it keeps its own."""
+        if collation is None or self.type.is_keyed or not is_collatable(self.type):
+            return self
+        other = copy(self)
+        other.seen = collated(self.seen, collation)
+        return other
 
     def convert(self, value: Value, source: SqlType, context: ExecutionContext) -> Value:
         """The value after an assignment: by a cast if there is one, otherwise through its text."""

@@ -12,9 +12,11 @@ from mynode.base.sql_errors import DuplicateObjectError, FeatureNotSupportedErro
 from mynode.relation.catalog import FIRST_OID, new_id, put_object, put_schema
 from mynode.relation.routines import CONSTRUCTOR, Parameter, Routine
 from mynode.relation.schema import UserType
+from mynode.sql.binding.collating import in_order
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.plan.expressions import Constant
 from mynode.sql.routines.definitions import check_needs
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -30,6 +32,7 @@ class CreateRange(Frozen):
     name: ast.TableName
     subtype: ast.TypeName
     multirange: ast.TableName | None
+    collation: ast.CollationName | None
 
 
 def parse_range_type(cursor: Cursor) -> CreateRange:
@@ -37,7 +40,7 @@ def parse_range_type(cursor: Cursor) -> CreateRange:
     name, subtype, multirange = parse_table(cursor), None, None
     cursor.expect("AS")
     cursor.expect_word("RANGE")
-    separator = "("
+    separator, collation = "(", None
     while cursor.accept(separator):
         option, separator = cursor.expect_word(*_OPTIONS), ","
         if option == "CANONICAL":
@@ -47,12 +50,12 @@ def parse_range_type(cursor: Cursor) -> CreateRange:
             subtype = parse_type(cursor)
         elif (value := parse_table(cursor)) and option == "MULTIRANGE_TYPE_NAME":
             multirange = value
-        elif option == "COLLATION" and value.name not in ("C", "POSIX", "default"):
-            raise FeatureNotSupportedError("a range of texts can only have the collation C", position=value.position)
+        elif option == "COLLATION":
+            collation = ast.CollationName(value.schema, value.name, value.position)
     cursor.expect(")")
     if subtype is None:
         raise SqlSyntaxError('type attribute "subtype" is required', position=name.position)
-    return CreateRange(name, subtype, multirange)
+    return CreateRange(name, subtype, multirange, collation)
 
 
 def create_range(statement: CreateRange, tables: TableNames, context: ExecutionContext) -> str:
@@ -61,6 +64,11 @@ def create_range(statement: CreateRange, tables: TableNames, context: ExecutionC
     schema = tables.existing_schema_for(statement.name)
     check_needs(tables)
     subtype = _subtype(statement.subtype)
+    bound = Constant(None, subtype, resolve_column_type(replace(statement.subtype, collation=statement.collation)))
+    if in_order(bound) is not bound or (bound.declared and bound.declared.is_keyed):
+        raise FeatureNotSupportedError(
+            "a range of texts can only be in the order of code points", hint='Add COLLATION = "C".'
+        )
     multi_name = name.replace("range", "multirange", 1) if "range" in name else f"{name}_multirange"
     if statement.multirange is not None:
         if statement.multirange.schema not in (None, schema.name):

@@ -36,6 +36,8 @@ from mynode.relation.schema import NO_ID, UserType
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
+from mynode.sql.binding.collating import unkeyed
+from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
@@ -46,7 +48,7 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import pinned
 from mynode.sql.binding.stored_expressions import default_binder
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.whole_types import returning, whole_type
+from mynode.sql.binding.whole_types import collation_of, returning, whole_type
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions import json_records, ranges
 from mynode.sql.functions.function import Function, Implementation
@@ -157,13 +159,13 @@ class Choice(Frozen):
 
 def argument_types(arguments: Iterable[Expression]) -> list[SqlType]:
     """The types by which arguments choose a routine."""
-    return [each.type if by_older_rules() else whole_type(each).identity for each in arguments]
+    return [each.type if by_older_rules() else whole_type(each).identity for each in map(unkeyed, arguments)]
 
 
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
     """The arguments of a call, with the types that they have in PostgreSQL if a routine takes these."""
     arguments = [
-        Constant(None, UNKNOWN) if kind == "procedure" and binder.is_for_output(each) else binder.bind(each)
+        Constant(None, UNKNOWN) if kind == "procedure" and binder.is_for_output(each) else unkeyed(binder.bind(each))
         for each in node.arguments
     ]
     if (typed := list(map(_as_in_postgresql, arguments, node.arguments))) != arguments:
@@ -526,9 +528,12 @@ def call_of(
     else:  # The parts of its body must not enter the notes.
         routine = with_inferred_volatility(routine, choice.types, catalog)
     CALLED.get([]).append((routine, node))
-    key = (Instance, routine.id, routine.volatility, in_from, *[each.whole for each in choice.types])
+    collation = implicit(collation_of(map(unkeyed, arguments)))
+    collation = None if routine.bound_body else collation  # As in PostgreSQL, such a body has the default.
+    key = (Instance, routine.id, routine.volatility, in_from, collation, *[each.whole for each in choice.types])
     if key not in catalog.derived:  # Equal calls must have the same function, for GROUP BY.
-        instance = Instance(routine, choice.types, choice.result or unreachable("checked with the arguments"))
+        types = [each.collated(collation) for each in choice.types]
+        instance = Instance(routine, types, choice.result or unreachable("checked with the arguments"))
         function = catalog.derived[key] = _function(instance, in_from=in_from)
         if instance.may_be_inlined and (in_from or not routine.returns_set):
             catalog.derived[Instance, function] = instance

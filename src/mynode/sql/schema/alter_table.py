@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.definitions import KEY, READ, Use
 from mynode.relation.dependencies import dependents_on
 from mynode.relation.names import RelationKey
-from mynode.relation.references import unique_ordinals
+from mynode.relation.references import can_refer, unique_ordinals
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import (
     NO_ID,
@@ -80,7 +80,6 @@ from mynode.sql.schema.sequences import (
 )
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
 from mynode.sql.syntax import ast
-from mynode.values.types import holds_the_same
 
 _OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
 
@@ -520,14 +519,14 @@ class _Alteration:
             if ordinal in key.columns:
                 parent = self._table if key.table == self._table.key else self._tables.known(key.table)
                 other = parent.ordinal_of(key.referenced[key.columns.index(ordinal)])
-                if other is not None and not holds_the_same(parent.columns[other].type, changed.type):
+                if other is not None and not can_refer(changed.type, parent.columns[other].type):
                     raise incompatible(key.name, changed, parent.columns[other], at)
                 yield from () if key.not_valid else (key.name,)
         for child in map(self._tables.known, self._before.referenced_by):
             for key in child.foreign_keys:
                 if key.table == self._before.key and name in key.referenced:
                     referring = child.columns[key.columns[key.referenced.index(name)]]
-                    if not holds_the_same(referring.type, changed.type):
+                    if not can_refer(referring.type, changed.type):
                         raise incompatible(key.name, referring, changed, at)
                     raise FeatureNotSupportedError(
                         f'column "{name}" cannot change its values: foreign key "{key.name}" of table "{child.name}" '

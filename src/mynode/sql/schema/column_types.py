@@ -38,6 +38,7 @@ from mynode.values.types import (
     TIMETZ,
     VARCHAR,
     SqlType,
+    collated,
     holds_the_same,
 )
 
@@ -47,7 +48,7 @@ _MICROSECONDS: Final = (6,)
 def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
     """The column with its new type. Raises `DatatypeMismatchError` if its default cannot be converted."""
     changed = replace(column, type=resolve_column_type(action.type))
-    changed = replace(changed, domain=domain_named(action.type), collation=action.collation)
+    changed = replace(changed, domain=domain_named(action.type))
     if column.identity is not None:
         if changed.type not in INTEGERS:
             raise InvalidParameterValueError(
@@ -128,11 +129,12 @@ def keeps_values(action: ast.SetType, column: Column, changed: Column) -> bool:
 
 def computes_alike(old: SqlType, new: SqlType) -> bool:
     """Whether expressions have the same results for both types. `to_hex(-1)` differs for a BIGINT, for example."""
-    return old.base is new.base or {old.base, new.base} <= {TEXT, VARCHAR}
+    return old.collation == new.collation and (old.base is new.base or {old.base, new.base} <= {TEXT, VARCHAR})
 
 
 def _is_widening(old: SqlType, new: SqlType) -> bool:
     """Whether the new type stores all values of the old type in the same way, so that rows need no rewrite."""
+    old, new = collated(old, None), collated(new, None)
     if BPCHAR in (old, new):  # Without a length, it is stored with its trailing spaces.
         return old is new
     if old.base in TEXTS and new.base in TEXTS:

@@ -363,7 +363,7 @@ class _Linker:
         return new if cast or (type_.element or type_).slots else ast.Cast(new, _name_of(type_), 0)
 
     def _collation(self, node: ast.CollationName) -> object:
-        if node.is_of_code_points:
+        if node.is_fixed:
             return node
         found = collations.find_collation(node)
         if found.schema == INTERNAL:

@@ -17,13 +17,12 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import is_temporary
-from mynode.relation.references import unique_ordinals
+from mynode.relation.references import can_refer, unique_ordinals
 from mynode.relation.roles import REFERENCES
 from mynode.relation.schema import Column, ForeignKey, OnCommit, ReferentialAction, Table
 from mynode.sql.binding.names import TableNames
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
-from mynode.values.types import holds_the_same
 
 
 def foreign_keys(
@@ -79,7 +78,7 @@ def define_foreign_key(
     name = constraint.name or next(name for name in defaults if name not in taken)
     for own, other in zip(columns, referenced, strict=True):
         left, right = table.columns[own], parent.columns[other]
-        if not holds_the_same(left.type, right.type):
+        if not can_refer(left.type, right.type):
             raise incompatible(name, left, right, constraint.position)
     referenced_names = tuple(parent.columns[ordinal].name for ordinal in referenced)
     to_set = _ordinals(table, constraint.set_columns)

@@ -30,6 +30,7 @@ from mynode.relation.schema import EXPRESSION, FIRST_OID, NO_ID, Index, KeyColum
 from mynode.sql import plan
 from mynode.sql.binding import bound_trees
 from mynode.sql.binding.coercion import as_column
+from mynode.sql.binding.collating import check_decided, in_order
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
 from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, current_catalog, shown
@@ -111,7 +112,9 @@ def _key_column(table: Table, column: ast.IndexColumn, row: Sequence[PlanColumn]
     if isinstance(column.value, ast.Identifier):
         return KeyColumn(_ordinal(table, column.value), column.descending, nulls_first)
     text, bound = immutable(column.value, _MUTABLE_KEY, lambda node: bind_index_expression(node, table, row), table)
-    if (plain := as_column(bound)) is not None:
+    check_decided(bound, "index expression")
+    is_sorted = isinstance(column.value.expression, ast.Collate) and in_order(bound) is not bound
+    if (plain := as_column(bound)) is not None and not is_sorted:
         return KeyColumn(row.index(plain.column), column.descending, nulls_first)
     if not is_stored(bound.type):
         raise InvalidTableDefinitionError(f"an index column cannot have pseudo-type {bound.type}")

@@ -72,7 +72,6 @@ def definition_of(column: Column, source: Table, like: ast.LikeTable) -> ast.Col
         copied_expression(column.generated, source) if column.generated and "generated" in like.including else None,
         like.position,
         _options(column.sequence) if is_identity and column.sequence else None,
-        column.collation,
     )
 
 
@@ -82,9 +81,11 @@ def _type_name(column: Column) -> ast.TypeName:
         text = full_type_name(column.domain.oid, column.domain.name) + "[]" * column.domain.is_array
     cast = parse_stored_expression(f"NULL::{text}")
     name = cast.type if isinstance(cast, ast.Cast) else unreachable(f"{text} is a type")
-    if column.type.collation is None or column.domain is not None:
+    if column.type.collation == (column.domain and column.domain.type.collation):
         return name
-    found = collations.collation_of(column.type, current_additions())
+    if column.type.collation is None:
+        return replace(name, collation=ast.CollationName(None, "default", 0))
+    found = collations.with_oid(column.type.collation.oid, current_additions())
     return replace(name, collation=ast.CollationName(found.schema, found.name, 0))
 
 

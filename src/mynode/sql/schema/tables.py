@@ -20,6 +20,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import bound
+from mynode.sql.binding.collating import stored_type
 from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
@@ -83,7 +84,7 @@ def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryN
                 f'column "{name}" has pseudo-type {column.type}', position=statement.query.position
             )
     new_columns = tuple(
-        Column(name, column.declared_type, False, slot, domain=domain_of(column.whole_type))
+        Column(name, stored_type(column, name), False, slot, domain=domain_of(column.whole_type))
         for slot, (name, column) in enumerate(zip(names, columns, strict=True))
     )
     return new_table(statement.table.name, new_columns, None, schema)
@@ -151,7 +152,6 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
         None,
         identity,
         generated=generated,
-        collation=definition.collation,
         domain=domain_named(definition.type),
     )
     return column if definition.default is None else with_stored_default(column, definition.default)

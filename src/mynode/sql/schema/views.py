@@ -19,6 +19,7 @@ from mynode.relation.names import TEMPORARY, RelationKey, is_temporary
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table, View, ViewColumn
 from mynode.sql import plan
+from mynode.sql.binding.collating import stored_type
 from mynode.sql.binding.late import writable_views
 from mynode.sql.binding.names import TableNames, domain_of
 from mynode.sql.binding.parameters import ParameterTypes
@@ -29,7 +30,7 @@ from mynode.sql.plan.result import Notice
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.schema.defining import defined
 from mynode.sql.syntax import ast
-from mynode.values.types import RECORD
+from mynode.values.types import RECORD, is_collatable, uncollated
 
 
 def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateView:
@@ -80,7 +81,7 @@ def define_view(statement: ast.CreateView, schema: str, catalog: Catalog) -> Vie
     query = planned[0]
     names = _column_names(statement, query.columns)
     columns = tuple(
-        ViewColumn(name, column.declared_type, domain_of(column.whole_type))
+        ViewColumn(name, stored_type(column, name), domain_of(column.whole_type))
         for name, column in zip(names, query.columns, strict=True)
     )
     for column in columns:
@@ -127,6 +128,9 @@ def _check_replacement(before: Sequence[ViewColumn], columns: Sequence[ViewColum
                 f'cannot change name of view column "{old.name}" to "{new.name}"', position=position
             )
         was, now = (whole_of(each.type, each.domain) for each in (old, new))
+        if was.collation and was.collation.oid != (now.collation and now.collation.oid) and is_collatable(now):
+            raise InvalidTableDefinitionError(f'cannot change collation of view column "{old.name}"', position=position)
+        was, now = uncollated(was), uncollated(now)
         is_other = was.modifiers and now.modifiers and was.modifiers != now.modifiers
         if is_other or was.base != now.base or (was.domain and was.identity != now.identity):  # Older views lack some.
             raise InvalidTableDefinitionError(

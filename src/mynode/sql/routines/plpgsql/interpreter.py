@@ -274,7 +274,7 @@ class Interpreter:
     def _if(self, node: nodes.If) -> _Jump:
         if node.operand is not None:
             slot, operand = node.operand
-            self._frame.values[slot], self._frame.types[slot] = self._frame.evaluate(operand)
+            self._variables.hold(slot, *self._frame.evaluate(operand))
         for condition, body in node.branches:
             if self._is_true(condition):
                 return self._statements(body)

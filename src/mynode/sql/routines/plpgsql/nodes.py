@@ -8,6 +8,7 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.sql.routines.data_types import WrittenType
 from mynode.sql.routines.embedded_sql import Sql
+from mynode.sql.syntax import ast
 
 if TYPE_CHECKING:
     from mynode.sql.routines.invocation import Instance
@@ -31,6 +32,7 @@ class Variable(Frozen):
     is_constant: bool = False
     not_null: bool = False
     line: int = 0
+    collation: ast.CollationName | None = None
 
 
 class Target(Frozen):

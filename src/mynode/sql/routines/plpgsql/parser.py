@@ -300,13 +300,15 @@ class _Parser:
             return self._cursor_declaration(name, line)
         is_constant = bool(self._accept("constant"))
         type_ = self._type(";", ":=", "=", "default", "not", "collate")
+        collation = None
         if self._accept("collate"):
-            self._skip_to((";", ":=", "=", "default", "not"))
+            first, last = self._name(), self._name() if self._accept(".") else None
+            collation = ast.CollationName(last and first, last or first, 0)
         not_null = bool(self._accept("not") and self._expect("null"))
         default = self._expression(";") if self._accept(":=", "=", "default") else None
         if not_null and default is None:
             raise RoutineError("22004", f'variable "{name}" must have a default value, since it\'s declared NOT NULL')
-        return [self._declare(nodes.Variable(name, type_, default, is_constant, not_null, line))]
+        return [self._declare(nodes.Variable(name, type_, default, is_constant, not_null, line, collation))]
 
     def _cursor_declaration(self, name: str, line: int) -> list[int]:
         """`[[NO] SCROLL] CURSOR [(parameter type, ...)] FOR query`."""

@@ -7,6 +7,8 @@ from collections.abc import Sequence
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedError
 from mynode.relation.routines import Routine
+from mynode.sql.binding.late import collations
+from mynode.sql.binding.names import use_types
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_path_changes import assigning
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
@@ -14,9 +16,22 @@ from mynode.sql.routines.embedded_sql import Sql, check_field
 from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import nodes
 from mynode.sql.routines.segments import Rest
+from mynode.sql.syntax import ast
 from mynode.values.arrays import even, first_number
 from mynode.values.records import Record
-from mynode.values.types import BOOLEAN, INTEGER, INTEGERS, JSONB, RECORD, TEXT, Row, SqlType, Value
+from mynode.values.types import (
+    BOOLEAN,
+    INTEGER,
+    INTEGERS,
+    JSONB,
+    RECORD,
+    TEXT,
+    Row,
+    SqlType,
+    Value,
+    collated,
+    is_collatable,
+)
 
 AS_BOOLEAN = DataType(BOOLEAN)
 AS_INTEGER = DataType(INTEGER)
@@ -31,9 +46,10 @@ class Layout:
     Attributes:
         inputs: the slots of the arguments.
         in_domains: those of them whose constraints must be checked.
+        collation: that of the call. Variables have it, too, unless they declare another.
     """
 
-    __slots__ = ("declared", "in_domains", "inputs", "program", "types", "values")
+    __slots__ = ("collation", "declared", "in_domains", "inputs", "program", "types", "values")
 
     def __init__(self, program: nodes.Program, routine: Routine, parameters: Sequence[DataType]) -> None:
         self.program = program
@@ -43,6 +59,7 @@ class Layout:
         self.types = [each.seen for each in self.declared]
         is_trigger = routine.result == TRIGGER
         self.inputs = [slot for slot in range(len(parameters)) if is_trigger or routine.parameters[slot].is_input]
+        self.collation = next(filter(None, (parameters[slot].seen.collation for slot in self.inputs)), None)
         self.in_domains = [slot for slot in self.inputs if parameters[slot].domain is not None]
 
 
@@ -73,6 +90,12 @@ class Variables:
         """Give a variable its type, and a value that has this type."""
         self._declared[slot], self._frame.values[slot], self._frame.types[slot] = type_, value, type_.seen
 
+    def hold(self, slot: int, value: Value, type_: SqlType) -> None:
+        """Keep the operand of a CASE. Like any variable, it has the collation of the call."""
+        collation = self._layout.collation
+        self._frame.values[slot] = value
+        self._frame.types[slot] = collated(type_, collation) if collation and is_collatable(type_) else type_
+
     def saved(self, statements: nodes.Statements) -> Rest:
         """The variables for these statements, which are the rest of a suspended routine."""
         return Rest(statements, tuple(self._frame.values), tuple(self._frame.types), tuple(self._declared))
@@ -96,6 +119,11 @@ class Variables:
                 type_ = type_.fields[type_.names.index(field)]
         else:
             type_ = frame.declared_type(slot, variable.type or unreachable("it is declared"))
+            type_ = type_.collated(self._layout.collation) if isinstance(variable.type, ast.TypeName) else type_
+        if variable.collation is not None:
+            use_types(frame.context.unrecorded_catalog())
+            declared = collations.collated_as(type_.declared, variable.collation)
+            type_ = kept_type(declared, frame.context) if type_.domain is None else DataType(declared, type_.domain)
         self.define(slot, type_)
         if variable.default is not None or type_.domain is not None:
             value = (None, type_.type) if variable.default is None else frame.evaluate(variable.default)

@@ -43,8 +43,8 @@ class CollationName(Located):
     position: int
 
     @property
-    def is_of_code_points(self) -> bool:
-        """Whether it is "C" or an alias of it, which is the order of all texts without a collation."""
+    def is_fixed(self) -> bool:
+        """Whether it is "default", "C" or an alias of it, which no user's collation can hide."""
         return self.schema in (None, "pg_catalog") and self.name in ("C", "POSIX", "default", "ucs_basic")
 
 
@@ -57,7 +57,7 @@ class TypeName(Located):
         arguments: the numbers in parentheses, as in `numeric(10, 2)` or `varchar(20)`.
         is_array: whether it is an array of this type, as in `INTEGER[]`.
         schema: given only for user-defined types.
-        collation: after COLLATE in a definition, unless that is "C" or an alias of it.
+        collation: after COLLATE in a definition.
         is_built_in: it has `pg_catalog.`, is a keyword, or has no schema in a stored text. No user's type hides it.
         oid: in a stored definition, that of the user-defined type or the table that it means.
     """

@@ -145,7 +145,6 @@ class ColumnDefinition(Located):
     generated: StoredExpression | None
     position: int
     options: SequenceOptions | None = None
-    collation: str | None = None
 
 
 class PrimaryKey(Located):
@@ -431,7 +430,6 @@ class SetType(Located):
     type: TypeName
     using: Expression | None
     position: int
-    collation: str | None = None
 
 
 class RenameConstraint(Located):

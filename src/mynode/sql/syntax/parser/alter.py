@@ -347,9 +347,9 @@ def _parse_type_change(cursor: Cursor, column: ast.Identifier, position: int) ->
     if cursor.token.value != "type":
         raise cursor.error("TYPE")
     cursor.advance()
-    type_name, collation = with_collation(cursor, parse_type(cursor))
+    type_name = with_collation(cursor, parse_type(cursor))
     using = None
     if cursor.accept("USING"):
         with cursor.without_parameters():
             using = parse_expression(cursor)
-    return ast.SetType(column, type_name, using, position, collation)
+    return ast.SetType(column, type_name, using, position)

@@ -304,6 +304,17 @@ def _current_schema(cursor: Cursor) -> ast.Expression:
     return parse_name(cursor) if cursor.following.symbol == "(" else parse_bare_call(cursor)
 
 
+def _collation_for(cursor: Cursor) -> ast.Expression:
+    if cursor.following.symbol != "FOR":
+        return parse_name(cursor)
+    position = cursor.advance().position
+    cursor.advance()
+    cursor.expect("(")
+    value = parse_expression(cursor)
+    cursor.expect(")")
+    return function_call("pg_collation_for", (value,), position)
+
+
 def _array(cursor: Cursor) -> ast.Expression:
     position = cursor.advance().position
     return ast.ArrayQuery(_subquery(cursor), position) if cursor.symbol == "(" else parse_array(cursor)
@@ -357,6 +368,7 @@ _PREFIXES: Final[dict[str, _Prefix]] = {
     "CURRENT_ROLE": parse_bare_call,
     "CURRENT_CATALOG": parse_bare_call,
     "CURRENT_SCHEMA": _current_schema,
+    "COLLATION": _collation_for,
     "SESSION_USER": parse_bare_call,
 }
 

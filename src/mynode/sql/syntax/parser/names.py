@@ -112,12 +112,9 @@ def parse_collation(cursor: Cursor) -> ast.CollationName:
     return ast.CollationName(None if last is first else first.value, last.value, last.position)
 
 
-def with_collation(cursor: Cursor, type_: ast.TypeName) -> tuple[ast.TypeName, str | None]:
-    """`[COLLATE name]` in a definition. Returns the type with it, or the name if it is "C" or an alias of it."""
-    if not cursor.accept("COLLATE"):
-        return type_, None
-    name = parse_collation(cursor)
-    return (type_, name.name) if name.is_of_code_points else (replace(type_, collation=name), None)
+def with_collation(cursor: Cursor, type_: ast.TypeName) -> ast.TypeName:
+    """The type with a following `[COLLATE name]` in a definition."""
+    return replace(type_, collation=parse_collation(cursor)) if cursor.accept("COLLATE") else type_
 
 
 _STORAGE_PARAMETERS: Final = frozenset(

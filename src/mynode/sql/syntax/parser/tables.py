@@ -380,17 +380,15 @@ def parse_column_definition(
     while _parse_column_constraint(cursor, column, constraints):
         if column.nullable and (column.not_null or column.identity):
             raise _conflict("conflicting NULL/NOT NULL declarations", column)
-    is_plain = column.collation is None or column.collation.is_of_code_points
     return ast.ColumnDefinition(
         name.value,
-        type_name if is_plain else replace(type_name, collation=column.collation),
+        replace(type_name, collation=column.collation),
         column.not_null,
         column.default,
         column.identity,
         column.generated,
         name.position,
         column.options,
-        column.collation.name if column.collation and is_plain else None,
     )
 
 

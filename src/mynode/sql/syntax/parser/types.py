@@ -27,7 +27,7 @@ def parse_create_type(cursor: Cursor, position: int) -> ast.CreateEnum | ast.Cre
         cursor.advance()
         attributes: list[tuple[ast.Identifier, ast.TypeName]] = []
         while cursor.accept("," if attributes else "("):
-            attributes.append((parse_column(cursor), with_collation(cursor, parse_type(cursor))[0]))
+            attributes.append((parse_column(cursor), with_collation(cursor, parse_type(cursor))))
         cursor.expect(")")
         return ast.CreateComposite(name, tuple(attributes), position)
     if cursor.symbol == "AS" and cursor.following.value == "range":
@@ -89,7 +89,7 @@ def _parse_attribute_change(
         if cursor.accept("SET"):
             cursor.expect_word("DATA")
         cursor.expect_word("TYPE")
-    type_, _ = with_collation(cursor, parse_type(cursor))
+    type_ = with_collation(cursor, parse_type(cursor))
     parse_cascade(cursor)
     if word == "ALTER":
         return ast.SetType(name, type_, None, position)
@@ -159,7 +159,7 @@ def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
         elif cursor.accept("DEFAULT"):
             default = parse_stored_expression(cursor)
         elif cursor.symbol == "COLLATE":
-            type_, _ = with_collation(cursor, type_)
+            type_ = with_collation(cursor, type_)
         elif not cursor.accept("NULL"):
             return ast.CreateDomain(name, type_, default, not_null, tuple(checks), position)
 
