@@ -13,6 +13,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
+from contextlib import suppress
 from decimal import Decimal
 from enum import Enum, auto
 from functools import partial
@@ -20,6 +21,7 @@ from typing import Final, NamedTuple
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import AmbiguousFunctionError, UndefinedFunctionError
 from mynode.relation.definitions import is_bound
 from mynode.relation.dependencies import object_with
 from mynode.relation.names import INTERNAL, RelationKey, name_of, search_path
@@ -35,6 +37,7 @@ from mynode.sql.binding.names import (
     visible_type,
 )
 from mynode.sql.binding.notes import Notes, taking_notes
+from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.functions.late import owners, schema_prefix
 from mynode.sql.functions.registry import resolve_operator
@@ -51,6 +54,7 @@ from mynode.values.types import (
     BIGINT,
     BOOLEAN,
     BYTEA,
+    CITEXT,
     DATE,
     FLOAT,
     INTEGER,
@@ -213,14 +217,14 @@ class ExpressionPrinter:
             case ast.Unary(ast.UnaryOperator.NOT, operand):
                 return self._not(self.value(operand))
             case ast.Unary() | ast.Binary() if (own := self.notes.routine(node)) is not None:
-                is_found = own.schema in search_path() and not (isinstance(node, ast.Binary) and node.schema)
-                symbol = own.name if is_found else f"OPERATOR({quote_identifier(own.schema)}.{own.name})"
+                symbol = self._with_schema(own.name, list(map(self._type, _sides(node))), own.schema)
                 *left, right = (self._inner(self.value(each)) for each in _sides(node))
                 return Piece(f"({' '.join((*left, symbol, right))})")
             case ast.Unary(operator, operand):
-                return self._enclosed(f"{operator.value} {self._inner(self.value(operand))}", Shape.OPERATOR)
+                symbol = self._with_schema(operator.value, (self._type(operand),), node.schema)
+                return self._enclosed(f"{symbol} {self._inner(self.value(operand))}", Shape.OPERATOR)
             case ast.Binary(operator, left, right):
-                return self._operator(operator.value, left, right)
+                return self._operator(operator.value, left, right, schema=node.schema)
             case ast.Parameter(number):
                 return Piece(f"${number}")
             case ast.Chain():
@@ -264,7 +268,9 @@ class ExpressionPrinter:
             case ast.ArrayComparison(operator, quantifier, left, array):
                 tested = self._inner(self.value(left, operator.value))
                 values = self.query(array.query) if isinstance(array, ast.ArrayQuery) else self._array_operand(array)
-                return self._enclosed(f"{tested} {operator.value} {quantifier.value} ({values})", Shape.WITH_ARRAY)
+                types = self._type(left), self._type(array).element or UNKNOWN
+                symbol = self._with_schema(operator.value, types, node.schema)
+                return self._enclosed(f"{tested} {symbol} {quantifier.value} ({values})", Shape.WITH_ARRAY)
             case ast.Subscript():
                 return Piece(self._subscript(node))
             case ast.Field() if isinstance(self.notes.bound(node), (ColumnValue, OuterValue)):
@@ -314,9 +320,13 @@ class ExpressionPrinter:
     def _not(self, operand: Piece) -> Piece:
         return self._enclosed(f"NOT {self._inner(operand, Shape.OPERATOR, Shape.TEST)}", Shape.NOT)
 
-    def _operator(self, symbol: str, left: ast.Expression, right: ast.Expression, use: int = 0) -> Piece:
+    def _operator(
+        self, symbol: str, left: ast.Expression, right: ast.Expression, use: int = 0, schema: str | None = None
+    ) -> Piece:
         if symbol in ("=", "<>") and isinstance(left, ast.RowValue) and isinstance(right, ast.RowValue):
-            pairs = [self._operator(symbol, *pair, use) for pair in zip(left.entries, right.entries, strict=False)]
+            pairs = [
+                self._operator(symbol, *pair, use, schema) for pair in zip(left.entries, right.entries, strict=False)
+            ]
             if len(left.entries) == len(right.entries) > 1:
                 return self._logical(Shape.AND if symbol == "=" else Shape.OR, pairs)
         sides = []
@@ -324,16 +334,29 @@ class ExpressionPrinter:
             is_tighter = symbol in _ARITHMETIC and _ARITHMETIC.get(side.symbol, 0) >= _ARITHMETIC[symbol] + is_right
             continues = self._in_chain and not is_right and side.symbol == symbol and symbol not in _COMPARISONS
             sides.append(side.text if is_tighter or continues else self._inner(side))
-        return self._enclosed(f" {self._with_schema(symbol, left, right)} ".join(sides), Shape.OPERATOR, symbol)
+        written = self._with_schema(symbol, (self._type(left), self._type(right)), schema)
+        return self._enclosed(f" {written} ".join(sides), Shape.OPERATOR, symbol)
 
-    def _with_schema(self, symbol: str, *operands: ast.Expression) -> str:
-        """An operator, with its schema if it belongs to an extension that is not on the search path."""
-        bound = [self.notes.bound(operand) for operand in operands]
-        types = [each.type for each in bound if each is not None]
-        if len(types) < len(operands) or not any(map(schema_prefix, owners(symbol))) or any(map(has_rows, types)):
-            return symbol
-        prefix = schema_prefix(resolve_operator(symbol, types, 0).extension)
-        return f"OPERATOR({prefix}{symbol})" if prefix else symbol
+    def _type(self, node: ast.Expression) -> SqlType:
+        """The type that has chosen an operator. A CITEXT was a TEXT if its extension was not on the path."""
+        bound = self.notes.bound(node)
+        if bound is not None and bound.type is CITEXT:
+            bound = next(iter(self.notes.casts(node)), bound)
+        return UNKNOWN if bound is None else whole_type(bound).identity
+
+    def _with_schema(self, symbol: str, types: Sequence[SqlType], schema: str | None = None) -> str:
+        """An operator, with its schema unless the search path finds it. `schema` is that in the definition."""
+        home = None
+        if current_catalog().of_kind("operator"):
+            home = routines.schema_to_print(symbol, schema, types, self.notes.found)
+        may_need_more = home == INTERNAL or (home is None and any(map(schema_prefix, owners(symbol))))
+        if may_need_more and not any(map(has_rows, types)):
+            with suppress(UndefinedFunctionError, AmbiguousFunctionError):  # Then it is a user's.
+                extension = resolve_operator(symbol, [each.base for each in types], 0).extension
+                if extension is not None and (prefix := schema_prefix(extension)):
+                    return f"OPERATOR({prefix}{symbol})"
+                home = None if extension else home
+        return symbol if home is None else f"OPERATOR({quote_identifier(home)}.{symbol})"
 
     def _chain(self, node: ast.Chain) -> Piece:
         """Very many operators in a row. With parentheses around each, the text would be too deep to parse."""
@@ -350,7 +373,7 @@ class ExpressionPrinter:
     def _untyped(self, node: ast.StringLiteral | ast.NullLiteral, use: int) -> str:
         """NULL or a quoted constant, with the type that its context gave it."""
         casts = self.notes.casts(node, use)
-        type_ = casts[-1].type if casts else UNKNOWN
+        type_ = NAME if casts and casts[0].type is NAME else casts[-1].type if casts else UNKNOWN
         if isinstance(node, ast.NullLiteral):
             return constant_text(None, type_)
         if (type_.element or type_) in REGISTERED:
@@ -417,8 +440,9 @@ class ExpressionPrinter:
         tests: list[Piece] = []
         if len(fixed) > 1:
             tested = self._inner(self.value(node.operand, symbol, node.items.index(fixed[0])))
+            written = self._with_schema(symbol, (self._type(node.operand), self._type(fixed[0])))
             tests.append(
-                self._enclosed(f"{tested} {symbol} {quantifier} ({self._items(node, fixed)})", Shape.WITH_ARRAY)
+                self._enclosed(f"{tested} {written} {quantifier} ({self._items(node, fixed)})", Shape.WITH_ARRAY)
             )
         in_array = set(map(id, fixed)) if tests else set()
         tests += [
@@ -489,9 +513,12 @@ class ExpressionPrinter:
             return Piece(f"{'ARRAY' * isinstance(node, ast.ArrayQuery)}({self.query(node.query)})", Shape.TEST)
         if isinstance(node, ast.Exists):
             return Piece(f"(EXISTS ({self.query(node.query)}))", Shape.TEST)
-        left, words = (node.operand, "= ANY") if isinstance(node, ast.InSubquery) else (node.left, "")
-        if isinstance(node, ast.QuantifiedComparison):
-            words = f"{node.operator.value} {node.quantifier.value}"
+        left = node.operand if isinstance(node, ast.InSubquery) else node.left
+        types = self._type(left.entries[0] if isinstance(left, ast.RowValue) else left), UNKNOWN
+        if isinstance(node, ast.InSubquery):
+            words = f"{self._with_schema('=', types)} ANY"
+        else:
+            words = f"{self._with_schema(node.operator.value, types, node.schema)} {node.quantifier.value}"
         is_row = isinstance(left, ast.RowValue) and len(left.entries) > 1
         tested = self.piece(left).text.removeprefix("ROW") if is_row else self._inner(self.value(left, "="))
         test = Piece(f"({tested} {'IN' if words == '= ANY' else words} ({self.query(node.query)}))", Shape.TEST)

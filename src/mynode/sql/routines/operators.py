@@ -82,8 +82,7 @@ def bind_operator(
         own = [each for each in own if each.schema in path and is_pinned(each)]
     else:
         own = [each for each in own if Use(each.oid, FOUND) in uses]
-        homes = dict.fromkeys((INTERNAL, *(each.schema for each in catalog.additions.extensions)))
-        path = [*(each.schema for each in own), *homes]
+        path = _path_of_definition(own, catalog)
     written = ast.FunctionCall(symbol, (), False, False, None, (), position, schema=schema)
     best = best_among(own, written, given, catalog, path)
     if all(each.routine.id == NO_ID for each in best):
@@ -100,6 +99,32 @@ def bind_operator(
     return _called(
         choice.routine, [calls.coerced(*pair, CastLevel.IMPLICIT, position) for pair in pairs], calls, catalog
     )
+
+
+def _path_of_definition(found: Sequence[Routine], catalog: Catalog) -> list[str]:
+    homes = dict.fromkeys((INTERNAL, *(each.schema for each in catalog.additions.extensions)))
+    return [*(each.schema for each in found), *homes]
+
+
+def schema_to_print(symbol: str, schema: str | None, given: Sequence[SqlType], found: Sequence[Routine]) -> str | None:
+    """The schema that an operator of a definition needs on the current search path, given users' operators.
+
+    Args:
+        schema: the one that the definition names.
+        found: see `Notes.found`.
+    """
+    catalog, written = current_catalog(), ast.FunctionCall(symbol, (), False, False, None, (), 0)
+
+    def best(among: Sequence[Routine], path: Sequence[str]) -> Routine | None:
+        own = [each for each in among if each.name == symbol and each.schema in path]
+        choices = best_among(own, written, given, catalog, path) if own else ()
+        return next((each.routine for each in choices if each.routine.id != NO_ID), None)
+
+    operators, once = catalog.of_kind("operator"), list({each.id: each for each in found}.values())
+    meant = best(operators, searched(schema)) if schema else best(once, _path_of_definition(once, catalog))
+    if meant == best(operators, searched(None)):
+        return None
+    return INTERNAL if meant is None else meant.schema
 
 
 def _fitting(symbol: str, schema: str | None, types: Sequence[SqlType]) -> list[tuple[Function, Routine]]:
