@@ -77,6 +77,7 @@ from mynode.values.types import (
     Value,
     extension_of,
     has_rows,
+    uncollated,
 )
 
 NEW_LINE: Final = "\0"
@@ -655,6 +656,7 @@ def _has_columns(node: ast.Expression) -> bool:
 
 def _shows_cast(source: SqlType, target: SqlType, symbol: str | None) -> bool:
     """Whether PostgreSQL needs the implicit cast, too. For `symbol`, see `ExpressionPrinter.value`."""
+    source, target = uncollated(source), uncollated(target)
     if source in (target, UNKNOWN, RECORD_ARRAY) or has_rows(source) or (symbol == "||" and source not in TEXTS):
         return False
     if symbol is None:  # Many functions have one form for all integers here.
