@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from typing import Final
 
+from msgspec.structs import replace
+
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedObjectError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import precedence
@@ -152,6 +154,20 @@ def parse_stored_expression(cursor: Cursor) -> ast.StoredExpression:
     with cursor.without_parameters():
         expression = parse_expression(cursor)
     return ast.StoredExpression(expression, cursor.text_since(position))
+
+
+def parse_default(cursor: Cursor) -> tuple[ast.StoredExpression, ast.CollationName | None]:
+    """The expression after DEFAULT in a definition. A COLLATE at its end belongs to the column or the domain."""
+    default = parse_stored_expression(cursor)
+    end = cursor.previous_position
+    named = (each.collation for each in ast.walk(default.expression) if isinstance(each, ast.Collate))
+    if (name := next((each for each in named if each.position == end), None)) is None:
+        return default, None
+
+    def without_name(node: object) -> object:
+        return node.operand if isinstance(node, ast.Collate) and node.collation.position == end else node
+
+    return replace(default, expression=ast.rebuilt(default.expression, without_name)), name
 
 
 def parse_included(cursor: Cursor) -> tuple[ast.Identifier, ...]:

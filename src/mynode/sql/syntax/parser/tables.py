@@ -10,7 +10,13 @@ from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import partitions, sequences
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.indexes import parse_exclusion, parse_included, parse_nulls, parse_stored_expression
+from mynode.sql.syntax.parser.indexes import (
+    parse_default,
+    parse_exclusion,
+    parse_included,
+    parse_nulls,
+    parse_stored_expression,
+)
 from mynode.sql.syntax.parser.names import (
     parse_collation,
     parse_columns,
@@ -418,7 +424,8 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
     elif cursor.accept("DEFAULT"):
         if column.default is not None:
             raise _conflict("multiple default values specified", column)
-        column.default = parse_stored_expression(cursor)
+        column.default, collation = parse_default(cursor)
+        column.collation = collation or column.collation
     elif cursor.accept("GENERATED"):
         _parse_generated(cursor, column)
     elif name is not None:

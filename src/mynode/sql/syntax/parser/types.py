@@ -2,9 +2,11 @@
 
 from __future__ import annotations
 
+from msgspec.structs import replace
+
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
-from mynode.sql.syntax.parser.indexes import parse_stored_expression
+from mynode.sql.syntax.parser.indexes import parse_default, parse_stored_expression
 from mynode.sql.syntax.parser.names import (
     parse_cascade,
     parse_column,
@@ -157,7 +159,8 @@ def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
         elif cursor.accept_words("NOT", "NULL"):
             not_null = True
         elif cursor.accept("DEFAULT"):
-            default = parse_stored_expression(cursor)
+            default, collation = parse_default(cursor)
+            type_ = replace(type_, collation=collation or type_.collation)
         elif cursor.symbol == "COLLATE":
             type_ = with_collation(cursor, type_)
         elif not cursor.accept("NULL"):
