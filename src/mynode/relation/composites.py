@@ -37,9 +37,9 @@ def _step(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callabl
     )
     if of_texts is None:
         return of_rows
-    if convert is packed:
-        return lambda value: None if value is None else of_rows(of_texts(value))
-    return lambda value: None if value is None else of_texts(of_rows(value))
+    first, second = (of_texts, of_rows) if convert is packed else (of_rows, of_texts)
+    # A scan leaves an array that it does not use as a list of stored values.
+    return lambda value: value if value is None or isinstance(value, list) else second(first(value))
 
 
 def packed(type_: SqlType, value: Value) -> Value:
