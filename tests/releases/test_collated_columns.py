@@ -37,6 +37,12 @@ def test_an_old_column_beside_new_ones(old):
     with pytest.raises(mynode.IntegrityError):
         old.execute("INSERT INTO child VALUES ('zoo')")
 
+    old.execute("CREATE TABLE copied (LIKE later_type) PARTITION BY LIST (id)")
+    old.execute("CREATE TABLE rest PARTITION OF copied DEFAULT")
+    old.execute("INSERT INTO copied SELECT * FROM later_type")
+    assert column("SELECT id FROM rest JOIN later_type USING (id) WHERE rest.en = later_type.en AND id = 9") == [9]
+    assert "sort_key" in "".join(column("EXPLAIN SELECT id FROM rest ORDER BY en"))
+
     old.execute("DROP TABLE child")
     old.execute('ALTER TABLE later_type ALTER en TYPE TEXT COLLATE "en-x-icu"')
     assert "Sort" not in "".join(column("EXPLAIN SELECT en FROM later_type ORDER BY en LIMIT 1"))

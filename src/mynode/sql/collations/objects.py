@@ -136,6 +136,8 @@ def collated_as(type_: SqlType, name: ast.CollationName) -> SqlType:
     if not is_collatable(type_):
         raise DatatypeMismatchError(f"collations are not supported by type {type_}", position=name.position)
     collation, plain = named(name), uncollated(type_)
+    if name.keyed_by is not None:
+        return keyed(plain, Collating(collation.oid, name.keyed_by))
     is_sorted = collation.has_order and collation.oid != DEFAULT_COLLATION.oid and plain.base in (TEXT, VARCHAR)
     if collation.is_deterministic and not is_sorted:
         return collated(plain, implicit(collation))

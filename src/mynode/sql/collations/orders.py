@@ -28,6 +28,7 @@ from mynode.values.padding import Convert
 from mynode.values.records import Record
 from mynode.values.types import (
     BOOLEAN,
+    CHAR_BYTE,
     CITEXT,
     JSONB,
     TEXT,
@@ -150,7 +151,8 @@ def sort_value(value: Expression, position: int) -> Expression:
 
 def compared(call: Call, operands: Sequence[Expression], position: int) -> Call:
     """One of `COMPARISONS` as a comparison of sort keys, which an index can have."""
-    key = sort_function(call.arguments[0].type, operands, position)
+    is_of_bytes = {each.type for each in operands} - {UNKNOWN} == {CHAR_BYTE}  # They only borrow TEXT's operators.
+    key = None if is_of_bytes else sort_function(call.arguments[0].type, operands, position)
     if key is None:
         return call
     compare = resolve_operator(call.function.name, (key.result, key.result), position)

@@ -16,11 +16,13 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.coercion import as_column, as_implicit
+from mynode.sql.binding.collating import without_order
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
 from mynode.sql.binding.late import spellings
 from mynode.sql.binding.names import find_column
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of, conjuncts, rewrite
+from mynode.sql.binding.whole_types import COLLATE
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_of, conjuncts, rewrite
 from mynode.sql.syntax import ast
 
 
@@ -88,6 +90,9 @@ def bind_keys(table: Table, clause: ast.OnConflict, ids: ColumnIds) -> tuple[str
 
 
 def _key(value: Expression) -> Expression:
+    """Deterministic collations all agree on which texts are unique."""
+    value = without_order(value)
+    value = value.arguments[0] if isinstance(value, Call) and value.function.name == COLLATE else value
     return as_column(value) or spellings.normalized(_plain(value))
 
 

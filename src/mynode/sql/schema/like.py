@@ -86,7 +86,8 @@ def _type_name(column: Column) -> ast.TypeName:
     if column.type.collation is None:
         return replace(name, collation=ast.CollationName(None, "default", 0))
     found = collations.with_oid(column.type.collation.oid, current_additions())
-    return replace(name, collation=ast.CollationName(found.schema, found.name, 0))
+    rules = column.type.collation.rules if column.type.is_keyed else None
+    return replace(name, collation=ast.CollationName(found.schema, found.name, 0, rules))
 
 
 def _default_of(column: Column) -> ast.StoredExpression | None:

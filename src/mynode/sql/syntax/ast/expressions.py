@@ -36,11 +36,16 @@ class TableName(Located):
 
 
 class CollationName(Located):
-    """`[schema.]name` after COLLATE. The position is that of `name`."""
+    """`[schema.]name` after COLLATE. The position is that of `name`.
+
+    Attributes:
+        keyed_by: in the copy of a column whose texts are keyed, their rules. They can be those of an older release.
+    """
 
     schema: str | None
     name: str
     position: int
+    keyed_by: str | None = None
 
     @property
     def is_fixed(self) -> bool:
