@@ -128,3 +128,8 @@ def test_a_later_cast_applies_in_the_defaults_and_views_that_a_body_uses(run):
 def test_a_temporary_table_hides_no_table_from_a_body_after_return(run, volatility):
     run(f"CREATE FUNCTION f() RETURNS INT {volatility} RETURN (SELECT max(a) FROM t)")
     assert run("CREATE TEMP TABLE t AS SELECT 2 AS a; SELECT f()") == [(1,)]
+
+
+def test_a_printed_conversion_avoids_a_later_cast(run):
+    run("CREATE VIEW w AS SELECT e::text FROM t", OWN_CAST, "CREATE VIEW x AS SELECT e::text FROM t")
+    assert [run(run(f"SELECT pg_get_viewdef('{view}')")[0][0]) for view in "wx"] == [[("7",)], [("x",)]]

@@ -296,7 +296,7 @@ class ExpressionPrinter:
             return Piece(f"{piece.text}::{type_text(casts[-1].type)}")
         if bound is None or not casts or not _shows_cast(bound.type, casts[-1].type, symbol):
             return piece
-        return self._cast_to(piece, type_text(casts[-1].type))
+        return self._cast_to(self._past_later_cast(piece, bound.type, casts[-1].type), type_text(casts[-1].type))
 
     def listed(self, nodes: Iterable[ast.Expression], symbol: str | None = None) -> str:
         """The values with commas between them."""
@@ -411,7 +411,14 @@ class ExpressionPrinter:
                 return piece
             if isinstance(operand, ast.DecimalLiteral) and piece.text[0].isdigit():
                 return Piece(f"{piece.text}::{written}")
-        return self._cast_to(piece, written)
+        return self._cast_to(piece if bound is None else self._past_later_cast(piece, bound.type, type_.base), written)
+
+    def _past_later_cast(self, piece: Piece, source: SqlType, target: SqlType) -> Piece:
+        """A dump creates casts first. A conversion that is older than one avoids it by way of another type of text."""
+        later = routines.own_cast(source, target, current_catalog()) if current_catalog().routines else None
+        if later is None or later.function is None or later in self.notes.routines.values():
+            return piece
+        return self._cast_to(piece, type_text(TEXT if VARCHAR in (source, target) else VARCHAR))
 
     def type_name(self, name: ast.TypeName) -> str:
         """A type that the text names."""

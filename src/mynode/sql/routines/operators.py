@@ -175,6 +175,11 @@ def _casts_from(source: SqlType, level: CastLevel, catalog: Catalog) -> Iterator
             yield cast, target
 
 
+def own_cast(source: SqlType, target: SqlType, catalog: Catalog) -> Routine | None:
+    """The user-defined cast between these types, if there is one."""
+    return next((each for each in catalog.of_kind("cast") if cast_types(each, catalog) == (source, target)), None)
+
+
 def bind_cast(value: Expression, target: SqlType, level: CastLevel, parameters: ParameterTypes) -> Expression | None:
     """The value after a user-defined cast; None if there is none at this level."""
     if is_in_index():  # It was created without the cast, and must keep its meaning.
