@@ -279,7 +279,9 @@ CREATE TYPE pair AS (a integer, b text COLLATE nocase);
 SELECT lo_from_bytea(7, repeat('z', 9000)::bytea);
 CREATE TABLE t (n integer, p pair);
 CREATE FUNCTION one() RETURNS integer LANGUAGE sql AS 'SELECT count(*) * 0 + 1 FROM t';
-ALTER TABLE t ALTER n SET DEFAULT one();
+CREATE FUNCTION nil(k integer) RETURNS integer
+  RETURN CASE k WHEN 0 THEN (SELECT count(*) * 0 FROM t) ELSE nil(k - 1) END;
+ALTER TABLE t ALTER n SET DEFAULT one() + nil(2);
 CREATE FUNCTION n_of(t) RETURNS integer RETURN $1.n;
 CREATE FUNCTION bump() RETURNS trigger LANGUAGE plpgsql AS $$
 BEGIN

@@ -138,6 +138,7 @@ _ROUTINES: Final = f"""SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
     WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND p.oid NOT IN {_IN_EXTENSION}
         AND (prolang <> 12 OR prokind = 'a') ORDER BY p.oid"""
+_BOUND_BODIES: Final = "SELECT oid::text, pg_get_function_sqlbody(oid) FROM pg_proc WHERE prosqlbody IS NOT NULL"
 _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
         format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
             CASE tgenabled WHEN 'D' THEN 'DISABLE' WHEN 'A' THEN 'ENABLE ALWAYS' ELSE 'ENABLE REPLICA' END, tgname) END
@@ -384,7 +385,7 @@ async def _read_schema(session: Session) -> _Schema:
                 after.append(f"ALTER SEQUENCE {name} OWNED BY {column}")
             ((last, is_called),) = await texts(f"SELECT last_value, is_called::text FROM {name}")
             after.append(f"SELECT setval({_literal(name)}, {last}, {is_called})")
-        first = (_OPERATORS, _CASTS, _DOMAINS, _COMPOSITES)  # pg_depend does not tell what uses operators and casts.
+        first = (_OPERATORS, _CASTS, _DOMAINS, _COMPOSITES)  # Quoted bodies can use them unnoticed.
         creates = {oid: create for query in first for oid, create in await texts(query)}
         if routines := {row[0]: row[1] for row in await texts(_ROUTINES)}:
             before.append("SET check_function_bodies = off")  # A body can name tables that come later.
@@ -394,6 +395,12 @@ async def _read_schema(session: Session) -> _Schema:
         needed: defaultdict[str, list[str]] = defaultdict(list)
         for oid, other in await texts(_NEEDED):
             needed[oid].append(other)
+        for oid, body in await texts(_BOUND_BODIES):
+            if oid in routines and _needs(oid, oid, needed):  # It gets an empty body first.
+                whole = f"{oid} with its body"
+                routines[whole], routines[oid] = routines[oid], routines[oid].replace(body, "AS ''")
+                needed[whole] = [oid, *needed[oid]]
+                needed[oid] = [each for each in needed[oid] if not _needs(each, oid, needed)]
         views = {
             oid: _create_view(name, kind, (await texts(_VIEW, oid))[0][0])
             for oid, name, kind in relations
@@ -451,6 +458,14 @@ def _table(
 
 def _literal(text: str) -> str:
     return "'" + text.replace("'", "''") + "'"
+
+
+def _needs(first: str, other: str, needed: Mapping[str, list[str]]) -> bool:
+    """Whether one object needs another, directly or not."""
+    reached = list(needed.get(first, ()))
+    for each in reached:  # The list grows during the loop.
+        reached += [new for new in needed.get(each, ()) if new not in reached]
+    return other in reached
 
 
 def _in_order(oids: Iterable[str], waiting: dict[str, str], needed: Mapping[str, list[str]]) -> list[str]:

@@ -25,8 +25,8 @@ from mynode.sql.routines.operators import as_json as as_json
 from mynode.sql.routines.operators import bind_cast as bind_cast
 from mynode.sql.routines.operators import bind_operator as bind_operator
 from mynode.sql.routines.operators import older_operator as older_operator
-from mynode.sql.routines.operators import schema_to_print as schema_to_print
 from mynode.sql.routines.operators import own_cast as own_cast
+from mynode.sql.routines.operators import schema_to_print as schema_to_print
 from mynode.sql.routines.operators import with_implicit_casts as with_implicit_casts
 from mynode.sql.routines.owned import drop_owned as drop_owned
 from mynode.sql.routines.queued_references import consequences_of as consequences_of

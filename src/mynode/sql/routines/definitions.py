@@ -197,8 +197,6 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
         draft = aggregates.defined(draft, statement.aggregate, catalog)
     routine = _with_options(draft, statement.options, context)
     _check_types(routine, catalog)
-    if statement.standard_body is not None:
-        routine = _with_body(routine, statement.standard_body, catalog)
     old = next((each for each in named(schema, name.name, catalog) if each.signature == routine.signature), None)
     if old is None:
         routine = with_owner(context.transaction, replace(routine, id=new_id(context.transaction)))
@@ -210,6 +208,8 @@ def _create(statement: syntax.CreateRoutine, tables: TableNames, context: Execut
     else:
         raise DuplicateFunctionError(f'function "{name.name}" already exists with same argument types')
     put_object(context.transaction, routine)  # before the check of its body, which may call it
+    if statement.standard_body is not None:
+        put_object(context.transaction, _with_body(routine, statement.standard_body, context.unrecorded_catalog()))
     finish(catalog, context)
     routine = context.unrecorded_catalog().routines[routine.id]
     if routine.aggregation is None and settings.value_of("check_function_bodies", context) != "off":
