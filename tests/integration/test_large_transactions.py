@@ -384,6 +384,7 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch, rou
         leader = await cluster.leader()
         put_far_away(monkeypatch, cluster, leader, round_trip_s)
         slow = cluster.nodes[(leader + 1) % 3 + 1]
+        await SqlClient(slow).execute("TABLE t")  # Without clients, it has not applied the set-up yet.
         apply, lags = slow._state_machine._apply, []
 
         async def slowly(entries, replies):
@@ -394,7 +395,7 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch, rou
         monkeypatch.setattr(slow._state_machine, "_apply", slowly)
         await one.execute(LOAD)
         assert len(lags) > 10
-        assert max(lags[1:]) <= most_lag
+        assert max(lags) <= most_lag
 
 
 async def test_a_distant_node_does_not_set_the_pace(autojump_clock, monkeypatch):
