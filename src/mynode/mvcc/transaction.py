@@ -64,6 +64,7 @@ class Transaction:
         notes: the locks that its running statement needs.
         database: the database in which its statements look up names.
         postponed: checks of constraints that wait for the end of the statement; None if they cannot wait.
+        rights: `relation.newer_rights.NewerRights`, if privileges or policies may have changed since its view.
         take_id: returns an id for a new table or index; if None, ids come from the catalog, which can conflict.
     """
 
@@ -77,6 +78,7 @@ class Transaction:
         "postponed",
         "record_reads",
         "records_searches",
+        "rights",
         "take_id",
         "version",
         "view",
@@ -91,6 +93,7 @@ class Transaction:
         self.notes = LockNotes()
         self.database: DatabaseId = FIRST_DATABASE
         self.take_id: Callable[[], int] | None = None
+        self.rights: Any = None
         self.postponed: dict[Any, None] | None = None
         self.writes = self.lasting_writes = WriteSet() if writes is None else writes
         self._reads = ReadSet()
@@ -187,7 +190,7 @@ class Transaction:
 
     def _like(self, writes: WriteSet) -> Transaction:
         other = Transaction(self.view, record_reads=self.record_reads, writes=writes)
-        other.records_searches, other.database = self.records_searches, self.database
+        other.records_searches, other.database, other.rights = self.records_searches, self.database, self.rights
         other.lasting_writes, other.is_read_only = self.lasting_writes, self.is_read_only
         return other
 

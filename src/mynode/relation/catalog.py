@@ -98,7 +98,8 @@ Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "policies", 
 _FIRST_ROLE_ID: Final = 16_384
 """Lower ids belong to roles that always exist."""
 _uncommitted_versions = count(-1, -1)
-_bases = count(1)
+new_basis: Final = count(1).__next__
+"""Returns a `Catalog.basis` that no catalog has yet."""
 
 _NONE: Final[Mapping[Any, Any]] = {}
 
@@ -118,7 +119,8 @@ class Catalog:
         additions: the extensions and text search objects.
         has_row_security: whether any table has. Only then does a plan depend on who runs it.
         internal_tables: those that hold large objects, by name. They are not among `tables`.
-        present: in a query of the past, the newest catalog, whose policies also apply.
+        present: a catalog with today's privileges and policies, if these may differ; see `newer_rights`.
+        is_past: whether the user has chosen its version. Then its own policies apply besides those of `present`.
         is_sandbox: it has only the copies with which an index computes its entries.
         generation: like `version`, but it stays when temporary objects change, or the objects in other databases.
         basis: like `generation`, but it also stays when only tables, views and sequences change. It may differ between
@@ -142,6 +144,7 @@ class Catalog:
     has_row_security: bool = False
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
+    is_past: bool = False
     is_sandbox: bool = False
     database_aliases: frozenset[str] = frozenset()
     generation: CatalogVersion = 0
@@ -241,7 +244,7 @@ class Catalog:
             internal_tables=relations.get(INTERNAL, _NONE),
             database_aliases=frozenset(ids.keys() - known.keys()),
             generation=generation,
-            basis=like.basis if like is not None and is_same else next(_bases),
+            basis=like.basis if like is not None and is_same else new_basis(),
             beside_relations=beside,
             memory=memory,
         )

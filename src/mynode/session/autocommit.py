@@ -362,7 +362,7 @@ class Autocommit:
             # At a weaker level, the next attempt asks for all locks in order. Holding some could deadlock others.
             locks = not coordinator.skips_locks or runner.level_of(runner.data.isolation) is Level.SERIALIZABLE
             try:
-                outcome = yield from coordinator.commit(write.submission, stored, waits=False, locks=locks)
+                outcome = yield from runner.commit(coordinator, write.submission, stored, waits=False, locks=locks)
             except (SerializationFailureError, UniqueViolationError) as error:
                 if isinstance(error, DeadlockError):
                     raise

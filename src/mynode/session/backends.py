@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import TYPE_CHECKING, Final
 from weakref import proxy
 
-from mynode.base.errors import QueryCanceledError, ShuttingDownError
+from mynode.base.errors import MyNodeError, QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.pausing import Errand
@@ -59,6 +60,12 @@ def node_of(pid: int) -> NodeId:
     return pid // PIDS_PER_NODE + 1
 
 
+class Spread(Errand):
+    """Wait until the other nodes have applied this version, except those that are silent or far behind."""
+
+    version: Version
+
+
 class Backends:
     """The sessions of a node, by process id.
 
@@ -67,6 +74,8 @@ class Backends:
         signal_elsewhere: like `signal`, for a session of another node.
         locks, blockers: wait for the leader's answer to a question about locks.
         vacuum: waits for the work of VACUUM FULL.
+        spread: waits until the other nodes have applied a version.
+        newest_view: returns the newest view of this node.
         is_leader: returns whether this node leads.
         older_members: see `mvcc.cluster_version.OLDER_MEMBERS`. The node sets all these.
     """
@@ -80,6 +89,8 @@ class Backends:
         self.locks: Callable[[ListLocks | ListWaits], LockList | None] = lambda question: LockList()
         self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
         self.vacuum: Callable[[Errand], None] = lambda errand: None
+        self.spread: Callable[[Errand], None] = lambda errand: None
+        self.newest_view: Callable[[], ReadView | None] = lambda: None
         self.is_leader: Callable[[], bool] = lambda: True
         self.older_members: OlderMembers = nobody
         self.by_pid: dict[int, Backend] = {}
@@ -173,6 +184,15 @@ class Backend:
     def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
         """See `Backends`."""
         return self._backends.older_members(subjects)
+
+    def newest_view(self) -> ReadView | None:
+        """See `Backends`."""
+        return self._backends.newest_view()
+
+    def spread(self, version: Version) -> None:
+        """See `Backends`. The version is committed, so whatever ends the wait is no error."""
+        with suppress(MyNodeError):
+            self._backends.spread(Spread(version))
 
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""

@@ -242,7 +242,7 @@ class ExplicitTransactions:
         if self._data.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
         try:
-            outcome = yield from coordinator.commit(submission, ENCODED_COMMIT)
+            outcome = yield from self._runner.commit(coordinator, submission, ENCODED_COMMIT)
         except DeadlockError as error:
             raise _of_write(error, coordinator) from None
         if not isinstance(outcome, (Committed, Refused)):

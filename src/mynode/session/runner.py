@@ -29,17 +29,18 @@ from mynode.base.sql_errors import (
     InvalidStatementNameError,
     SqlError,
 )
-from mynode.machine.outcomes import Committed, Refused
+from mynode.machine.outcomes import Committed, Outcome, Refused
 from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
-from mynode.relation.catalog import read_catalog
+from mynode.relation.catalog import changes_catalog, read_catalog
 from mynode.relation.counters import Numbers
 from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.databases import find_database, was_dropped
 from mynode.relation.keys import CATALOG_END
-from mynode.relation.roles import FIRST_IDENTITY, identity
+from mynode.relation.newer_rights import NewerRights, rights_differ
+from mynode.relation.roles import ALWAYS, FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session import as_of as old_views
 from mynode.session import databases, prepared_statements, repeated
@@ -71,6 +72,7 @@ from mynode.sql.execution.context import Execution, ExecutionContext, Export, ma
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
+from mynode.transactions.lock_messages import TurnedAway
 from mynode.values.sizes import has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
@@ -180,9 +182,41 @@ class Runner:
             view = yield from self.data.advisory.view_of_grant()
             if coordinator.level is Level.SERIALIZABLE and not coordinator.keeps_view and coordinator.move_to(view):
                 block.see(view)
+        if coordinator.level is not Level.READ_COMMITTED:
+            coordinator.transaction.rights = self._newer_rights(coordinator.transaction, is_past=block.is_imported)
         block.is_first_query = not block.has_snapshot
         block.has_snapshot |= takes_snapshot
         return coordinator
+
+    def _newer_rights(self, transaction: Transaction, *, is_past: bool) -> NewerRights | None:
+        """The newest view of this node is enough, because a commit that changes rights waits for it (`commit`)."""
+        if self.data.identity is FIRST_IDENTITY or (newest := self.data.backend.newest_view()) is None:
+            return None
+        if not (is_past or newest.newest_exceeds(CATALOG, CATALOG_END, transaction.version)):
+            return None
+        then, today = self._engine.committed_catalog(transaction), Transaction(newest, record_reads=False)
+        today.database = transaction.database
+        is_gone = transaction.database and was_dropped(newest, transaction.database, transaction.version)
+        now = then if is_gone else self._engine.committed_catalog(today)
+        return NewerRights(now, is_past) if rights_differ(then, now) or (is_past and now.has_row_security) else None
+
+    def commit(
+        self, coordinator: Coordinator, submission: Submission, result: bytes, *, waits: bool = True, locks: bool = True
+    ) -> Steps[Outcome | TurnedAway]:
+        """`Coordinator.commit`. If rights change, it then waits until open transactions on other nodes notice."""
+        changes_rights = self._changes_rights(coordinator.transaction)
+        outcome = yield from coordinator.commit(submission, result, waits=waits, locks=locks)
+        if changes_rights and isinstance(outcome, Committed):
+            self.data.backend.spread(outcome.version)
+        return outcome
+
+    def _changes_rights(self, transaction: Transaction) -> bool:
+        if not changes_catalog(transaction):
+            return False
+        if not hasattr(transaction, "view"):  # It has let go of it.
+            return True
+        before = self._engine.committed_catalog(transaction)
+        return len(before.roles) > len(ALWAYS) and rights_differ(before, self._engine.catalog(transaction))
 
     def move_to(self, block: TransactionBlock, view: ReadView) -> None:
         """Give the next statement a newer view. Raises an `SqlError` if the database is gone, since ids are reused."""
@@ -211,7 +245,7 @@ class Runner:
         if not is_superuser and newest.newest_exceeds(CATALOG, CATALOG_END, past.version):
             raise serialization_failure(level, "a change of the schema or of privileges since the snapshot")
         block.open(self.coordinator(self.transaction(past, record_reads=False), level)).keeps_view = True
-        block.has_snapshot = True
+        block.has_snapshot = block.is_imported = True
 
     def level_of(self, isolation: str) -> Level:
         """The level that a transaction gets if it asks for this one."""

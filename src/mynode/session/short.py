@@ -208,6 +208,8 @@ class Shortcut:
         is_generalized: bool,
     ) -> WriteResult:
         transaction, block = context.transaction, data.block
+        if transaction.rights is not None:
+            raise NeedsSessionError("shared plans know only the rights of their own catalog")
         writes, key = transaction.writes, (data.meaning, transaction.database)
         plan = self._plans.get(request.sql)
         if plan is None or plan.key != key or not plan.prepared.accepts(request.parameters, request.parameter_types):

@@ -49,6 +49,7 @@ class TransactionBlock:
         can_time_out: whether it has not timed out yet.
         has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
         is_first_query: whether the running statement is the first of these.
+        is_imported: whether its view comes from SET TRANSACTION SNAPSHOT.
         deferral: the deferred constraints that must be checked before COMMIT.
         notices: what its deferred triggers have raised at COMMIT.
         holds_view: whether it has a view of the data. It can release the view between two statements.
@@ -67,6 +68,7 @@ class TransactionBlock:
         "has_snapshot",
         "holds_view",
         "is_first_query",
+        "is_imported",
         "is_read_only",
         "isolation",
         "notices",
@@ -84,7 +86,7 @@ class TransactionBlock:
         self.now = now
         self.settings = settings
         self.coordinator: Coordinator | None = None
-        self.has_snapshot = self.is_first_query = False
+        self.has_snapshot = self.is_first_query = self.is_imported = False
         self.deferral = Deferral()
         self.notices: tuple[Notice, ...] = ()
         self.holds_view = False

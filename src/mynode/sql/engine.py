@@ -44,6 +44,7 @@ from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import NumberPool
 from mynode.relation.keys import CATALOG_END
 from mynode.relation.known_catalog import KnownCatalogs, are_too_many, lasting_plans
+from mynode.relation.newer_rights import with_rights
 from mynode.relation.roles import viewer
 from mynode.relation.rows import TableRows
 from mynode.sql.binding import signatures
@@ -372,10 +373,12 @@ class SqlEngine:
 
     def catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog as `source` sees it."""
-        if isinstance(source, Transaction) and changes_catalog(source):
-            committed = self.committed_catalog(source)
-            return self._catalogs[source.database].changed_by(source, committed)
-        return self.committed_catalog(source)
+        own = committed = self.committed_catalog(source)
+        if not isinstance(source, Transaction):
+            return own
+        if changes_catalog(source):
+            own = self._catalogs[source.database].changed_by(source, committed)
+        return own if source.rights is None else with_rights(own, committed, source.rights)
 
     def committed_catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog in the view of `source`, without a transaction's own changes."""

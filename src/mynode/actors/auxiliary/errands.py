@@ -62,7 +62,7 @@ from mynode.relation.counter_records import (
     TakeNumbers,
     WriteState,
 )
-from mynode.session.backends import Backends, node_of
+from mynode.session.backends import Backends, Spread, node_of
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList, LockQuestion
@@ -156,7 +156,8 @@ class ErrandsActor:
         self._paces: defaultdict[NodeId, Pace] = defaultdict(Pace)
         backends.elsewhere = self._backends_elsewhere
         backends.is_leader = self.is_here
-        backends.locks = backends.blockers = backends.vacuum = wait_for
+        backends.locks = backends.blockers = backends.vacuum = backends.spread = wait_for
+        backends.newest_view = lambda: access.newest_view
         backends.signal_elsewhere = lambda pid, terminates: wait_for(SignalBackend(pid, terminates))
 
     # --- called by statements -----------------------------------------------------------------------------------------
@@ -180,6 +181,11 @@ class ErrandsActor:
                 return waits if isinstance(waits, LockList) else None
             case Vacuum():
                 return await self.vacuum(errand)
+            case Spread(version):
+                peers = [
+                    peer for peer in self._peers_for(None) if not self._paces[peer].is_excused(trio.current_time())
+                ]
+                return await self._until_applied(peers, version, is_urgent=True)
             case ListBackends():
                 return await self._list_backends(errand)
             case SignalBackend():
@@ -224,6 +230,10 @@ class ErrandsActor:
             is_urgent: whether a client waits for the work; see `StateAccess.hurry`.
         """
         wanted, self._paced = self._paced, self._access.newest_view.version
+        peers = [peer for peer in self._peers_for(None) if self._paces[peer].must_ask(trio.current_time())]
+        await self._until_applied(peers, wanted, is_urgent=is_urgent)
+
+    async def _until_applied(self, peers: Iterable[NodeId], wanted: Version, *, is_urgent: bool) -> None:
         errand = FindOldest(wanted if is_urgent else 0)
 
         async def wait(peer: NodeId, pace: Pace) -> None:
@@ -239,9 +249,8 @@ class ErrandsActor:
             pace.leave_behind(trio.current_time())
 
         async with trio.open_nursery() as nursery:
-            for peer in self._peers_for(None):
-                if self._paces[peer].must_ask(trio.current_time()):
-                    nursery.start_soon(wait, peer, self._paces[peer])
+            for peer in peers:
+                nursery.start_soon(wait, peer, self._paces[peer])
 
     def _peers_for(self, pid: int | None) -> list[NodeId]:
         return [peer for peer in self._members() if peer != self._node_id and (pid is None or peer == node_of(pid))]

@@ -33,7 +33,11 @@ class Pace:
         if now > self._last_entry + _PAUSE_S:
             self._round_trip_s, self._unasked, self._left = inf, 0, 0
         self._last_entry, self._left = now, self._left - 1
-        return self._left < 0 and now >= self._excused_until
+        return self._left < 0 and not self.is_excused(now)
+
+    def is_excused(self, now: float) -> bool:
+        """Whether it was left behind recently."""
+        return now < self._excused_until
 
     def answered(self, after_s: float, *, has_kept_up: bool) -> None:
         """The node's first answer before an entry has taken this long."""

@@ -5,8 +5,9 @@ are cached with the plan and checked for each role that runs it.
 
 A query in a view needs the privileges of the view's owner, not of its user.
 
-In a query of the past, `Catalog.present` is the newest catalog. Every question here is then answered for both, so a
-role that has lost a right cannot use it on old rows, at any depth of views and functions.
+In a query of the past, and in a transaction whose snapshot has outdated rights, `Catalog.present` has those of today.
+Every question here is then answered for both, so a role that has lost a right cannot use it on old rows, at any depth
+of views and functions.
 """
 
 from __future__ import annotations

@@ -28,7 +28,7 @@ def use_usable_path(catalog: Catalog) -> None:
 
 def _closed(catalog: Catalog, name: str, path: SearchPath) -> set[str]:
     """In a query of the past there are none: today's rights count too, and the plan's `Needs` check both."""
-    if (role := catalog.roles.get(name)) is None or catalog.present is not None:
+    if (role := catalog.roles.get(name)) is None or catalog.is_past:
         return set()
     schemas = (
         catalog.schemas.get(each) for each in for_role(path, name) if each != INTERNAL and not is_temporary(each)

@@ -103,7 +103,8 @@ class ChangePlanner:
 
     def _planned[P](self, make: Callable[[Target], P], statement: object, target: Target) -> P:
         """The SELECT policies come first in the plan, but only its end shows whether they hold. So this guesses."""
-        if not self._tables.may_have_policies or not target.table.has_row_security:
+        is_protected = target.table.has_row_security or self._tables.catalog.present is not None
+        if not (self._tables.may_have_policies and is_protected):
             return make(target)
         target.assumes_reads = any(isinstance(node, _MAY_READ) for node in ast.walk(statement))
         planned = make(target)

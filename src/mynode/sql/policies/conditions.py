@@ -4,11 +4,17 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidObjectDefinitionError
+from mynode.base.sql_errors import (
+    InsufficientPrivilegeError,
+    InvalidObjectDefinitionError,
+    SerializationFailureError,
+    UndefinedColumnError,
+)
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import EVERYBODY, ROW_SECURITY, reached, role_with
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
+from mynode.sql.binding.bound_trees import MissingObjectError
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import current_role, denied, is_restricted, role_today, table_today
 from mynode.sql.binding.scope import ColumnIds
@@ -32,10 +38,10 @@ class _Policies:
 
     def conditions(self, command: str, *, of_new: bool = False) -> Iterator[tuple[str | None, Expression]]:
         """All that must hold beyond the earlier results, each with the name of its policy if that is restrictive."""
-        table, present = self._table, self._tables.catalog.present
-        if table.id != NO_ID:
-            yield from self._of(table, self._tables.catalog, command, of_new=of_new)
-        if present is not None and (today := table_today(table, present)) is not None:
+        table, own = self._table, self._tables.catalog
+        if table.id != NO_ID and (own.present is None or own.is_past):
+            yield from self._of(table, own, command, of_new=of_new)
+        if (present := own.present) is not None and (today := table_today(table, present)) is not None:
             yield from self._of(today, present, command, of_new=of_new)
 
     def _of(
@@ -75,6 +81,17 @@ class _Policies:
                 yield policy.name, self._bound(condition, is_today=is_today)
 
     def _bound(self, condition: View, *, is_today: bool) -> Expression:
+        try:
+            return self._condition(condition, is_today=is_today)
+        except MissingObjectError, UndefinedColumnError:
+            if not is_today or self._tables.catalog.is_past:
+                raise
+            raise SerializationFailureError(
+                f'could not serialize access due to a concurrent change of a policy of table "{self._table.name}"',
+                hint="Run the whole transaction again.",
+            ) from None
+
+    def _condition(self, condition: View, *, is_today: bool) -> Expression:
         table, catalog = self._table, self._tables.catalog
         use_types(catalog.present if is_today and catalog.present else catalog)
         try:
@@ -87,11 +104,12 @@ class _Policies:
         if has_query and table.key in self._tables.in_policies:
             raise InvalidObjectDefinitionError(f'infinite recursion detected in policy for relation "{table.name}"')
         reads_more = any(isinstance(node, ast.NamedTable) for node in ast.walk(select.where))
+        is_today &= catalog.is_past
         if is_today and (
             reads_more or any(isinstance(node, ast.FunctionCall) and node.schema for node in ast.walk(select))
         ):
             raise InsufficientPrivilegeError(
-                f'table "{table.name}" cannot be read AS OF SYSTEM TIME under its row-level security policies',
+                f'table "{table.name}" cannot be read at a past version under its row-level security policies',
                 detail="A policy reads tables or calls functions, which could have allowed more in the past.",
             )
         inner = self._tables.in_view(condition)

@@ -7,7 +7,6 @@ from typing import Any
 
 from msgspec import structs
 
-from mynode.base.invariant import unreachable
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
@@ -26,7 +25,7 @@ class PastEngine(SqlEngine):
         self.numbers = engine.numbers
         self._today = engine, newest
         present = engine.catalog(newest)
-        self._past = replace(engine.catalog(past), has_row_security=True, present=present, derived={})
+        self._past = replace(engine.catalog(past), has_row_security=True, present=present, is_past=True, derived={})
 
     def catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog of the past, with `Catalog.present`."""
@@ -47,8 +46,8 @@ def asking_today(condition: Expression) -> Expression:
         compute = call.function.implementation
 
         def compute_today(context: ExecutionContext, *arguments: Any) -> Any:
-            engine = context.engine if isinstance(context.engine, PastEngine) else unreachable("it reads the past")
-            return compute(engine.today(context), *arguments)
+            engine = context.engine
+            return compute(engine.today(context) if isinstance(engine, PastEngine) else context, *arguments)
 
         return replace(call, function=replace(call.function, implementation=compute_today))
 
