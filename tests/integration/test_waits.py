@@ -140,6 +140,34 @@ async def test_lock_table_stops_the_queries_of_transactions(nursery, autojump_cl
         assert await waiting.result() == sees
 
 
+@pytest.mark.parametrize(
+    ("level", "begin", "sees"),
+    [
+        ("read committed", "BEGIN READ ONLY", [1]),
+        ("read committed", "BEGIN ISOLATION LEVEL SERIALIZABLE", []),
+        ("repeatable read", "BEGIN", []),
+        ("serializable", "BEGIN", [1]),
+        ("serializable", "BEGIN READ ONLY", []),
+    ],
+)
+async def test_lock_table_stops_queries_that_reach_it_through_a_parent_or_a_function(
+    nursery, autojump_clock, level, begin, sees
+):
+    more = (
+        "CREATE TABLE high PARTITION OF parts FOR VALUES FROM (10) TO (20)",
+        "CREATE FUNCTION lows() RETURNS SETOF INTEGER STABLE LANGUAGE plpgsql AS 'BEGIN RETURN QUERY TABLE low; END'",
+    )
+    async with users(nursery, *TABLES, *more, level=level) as (_, (a, b, c)):
+        for query in ("TABLE parts", "SELECT lows()"):
+            await c("DELETE FROM parts", query, begin)
+            await b("BEGIN", "LOCK TABLE low", "INSERT INTO low VALUES (1)")
+            waiting = await c.waits(query)
+            assert await a(query, begin, "SELECT FROM parts WHERE id = 15", "COMMIT", within_s=1) == []
+            await b("COMMIT")
+            assert await waiting.result() == sees
+            assert await c("COMMIT") == []
+
+
 async def test_lock_table_stops_a_cursor_and_a_write_of_a_row_that_was_read(nursery, autojump_clock):
     async with users(nursery, *TABLES, level="serializable") as (cluster, (a, b, c)):
         await a("BEGIN", "SELECT FROM t WHERE id = 1")

@@ -527,7 +527,10 @@ class Runner:
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""
-        return parsed.is_read_only and self.prepared(request, parsed, transaction).is_read_only
+        if not parsed.is_read_only:
+            return False
+        prepared, block = self.prepared(request, parsed, transaction), self.data.block
+        return prepared.is_read_only and not (block is not None and block.may_meet_lock(prepared))
 
     def prepared(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction

@@ -230,7 +230,7 @@ class Shortcut:
             raise NeedsSessionError("the query writes or locks, or needs a plan for its literals")
         if block is not None:
             context.deferral = block.deferral
-            if block.note_run(prepared):
+            if block.note_run(prepared) or (not may_write and block.may_meet_lock(prepared)):
                 raise NeedsSessionError("the query may have to wait for LOCK TABLE")
         elif may_write and plan.is_lossy:
             raise NeedsSessionError("a batch answers with the stored outcome")

@@ -147,6 +147,11 @@ class TransactionBlock:
         coordinator.has_queried(prepared.table_ids)
         return coordinator.locked_among(prepared.uses)
 
+    def may_meet_lock(self, prepared: PreparedStatement) -> bool:
+        """Whether only its run can show if a query must wait for LOCK TABLE. It then needs `Coordinator.run`."""
+        coordinator = self.coordinator
+        return prepared.reaches_further and coordinator is not None and bool(coordinator.locks.node.locked_tables)
+
     def let_go_of_view(self) -> None:
         """Release the view, if there is one."""
         if self.coordinator is not None and self.holds_view:

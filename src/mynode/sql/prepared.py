@@ -47,6 +47,7 @@ class PreparedStatement:
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
+        reaches_further: whether it finds more tables while it runs: partitions, or those that its routines read.
         reliance: see `Planned`.
         signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
         table_ids: the ids of the tables that it uses.
@@ -78,6 +79,7 @@ class PreparedStatement:
         "may_only_read",
         "needs",
         "needs_literals",
+        "reaches_further",
         "reliance",
         "signature",
         "table_ids",
@@ -96,6 +98,7 @@ class PreparedStatement:
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
+        self.reaches_further = self.uses_routines or any(rows.table.partitioning for rows in planned.tables)
         self._tables = planned.tables
         self._intents, self.uses = planned.intents, planned.uses
         self._expanded = planned.expanded
