@@ -21,7 +21,16 @@ groups:
       - alert: MyNodeWarning
         expr: mynode_warnings > 0
         labels: {severity: warning}
-        annotations: {summary: "{{ $labels.instance }} needs attention soon, such as a new certificate; see `mynode status`"}
+        annotations: {summary: "{{ $labels.instance }} needs attention soon, such as disk space or a new certificate; see `mynode status`"}
+      - alert: MyNodeDiskFillsUp
+        expr: mynode_disk_spare_bytes > 0 and predict_linear(mynode_disk_spare_bytes[6h], 24 * 3600) < 0
+        for: 30m
+        labels: {severity: warning}
+        annotations: {summary: "At this rate, {{ $labels.instance }} has no disk space for writes within a day"}
+      - alert: MyNodeWritesRefused
+        expr: mynode_writes_refused == 1
+        labels: {severity: critical}
+        annotations: {summary: "The disks are full: writes that need space get 53100. Enlarge the disks, or delete data"}
       - alert: MyNodeDiskFull
         expr: mynode_disk_full == 1
         labels: {severity: critical}

@@ -212,7 +212,7 @@ async def test_a_retry_on_another_node_agrees_with_the_batch(autojump_clock: Moc
 async def test_commits_that_reach_their_node_in_a_snapshot_do_not_conflict_with_themselves(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
-    monkeypatch.setattr(RaftCore, "log_wanted_after", None)
+    monkeypatch.setattr(RaftCore, "log_wanted_after", lambda *_: None)
     async with crowd_on(3) as crowd:
         crowd.connection.submit(await prepared(crowd, ONE, TWO))
         await trio.sleep(1.5 * LATENCY_S)

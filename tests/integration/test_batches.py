@@ -114,7 +114,7 @@ async def test_a_batch_that_reaches_its_node_in_a_snapshot_is_not_reported_as_re
     autojump_clock: MockClock,
 ) -> None:
     """The node proposes the entry again, and the second one conflicts with the first."""
-    monkeypatch.setattr(RaftCore, "log_wanted_after", None)  # The leader does not keep its log for the node.
+    monkeypatch.setattr(RaftCore, "log_wanted_after", lambda *_: None)  # The leader does not keep its log for the node.
     async with crowd_on(3) as crowd, trio.open_nursery() as nursery:
         crowd.connection.submit(crowd.inserts(1, 2))
         await trio.sleep(1.5 * LATENCY_S)

@@ -23,7 +23,8 @@ LONG = "x" * 2_000
 
 
 def fill(disk: MemoryDisk) -> None:
-    disk.capacity_bytes = 0
+    """Without warning, as a quota does it. test_reserve.py has the disks that fill visibly."""
+    disk.capacity_bytes, disk.space = 0, lambda: None
 
 
 async def test_the_cluster_goes_on_without_the_disk_of_its_leader(autojump_clock: MockClock) -> None:

@@ -387,10 +387,10 @@ async def test_a_slow_node_does_not_fall_behind(autojump_clock, monkeypatch, rou
         await SqlClient(slow).execute("TABLE t")  # Without clients, it has not applied the set-up yet.
         apply, lags = slow._state_machine._apply, []
 
-        async def slowly(entries, replies):
+        async def slowly(entries):
             await trio.sleep(0.1 * len(entries))
             lags.append(cluster.nodes[leader].newest_view.value.version - slow.newest_view.value.version)
-            await apply(entries, replies)
+            await apply(entries)
 
         monkeypatch.setattr(slow._state_machine, "_apply", slowly)
         await one.execute(LOAD)

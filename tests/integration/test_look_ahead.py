@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from random import Random
+from unittest.mock import Mock
 
 import trio
 from trio.testing import MockClock
@@ -73,6 +74,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         ticker=(ticker := Ticker(TICK_MS / 1000)),
         tracer=lonely_tracer(),
         gate=ClearGate(),
+        space=Mock(is_tight=False),
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(LogStoreActor(raft_log, inbox=log_inbox, raft=raft_inbox, run_blocking=inline).run)

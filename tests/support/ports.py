@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections import deque
+from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 
@@ -194,9 +194,7 @@ class ScriptedNode:
         self.objection = ""
         self.status_now = STATUS
         self.watchers: list[SentMessages] = []
-        self.measures = Measures(
-            gauges={("leader_changes", ""): int, ("page_file_bytes", ""): int, ("has_lease", ""): int}
-        )
+        self.measures = Measures(gauges=defaultdict(lambda: int))
         self.on_receive: Callable[[], None] = lambda: None
 
     def connect(self, user: str = "mynode", *, with_members: bool = False) -> ScriptedConnection:

@@ -152,9 +152,13 @@ class LoadDone(Frozen):
 
 
 class DiskFull(Frozen):
-    """From log_store: the disk is full, so an append is waiting; or, if not `is_full`, there is space again."""
+    """From log_store: the disk is full, so an append is waiting; or, if not `is_full`, there is space again.
+
+    From space, with its `words` for operators: the node stores no more entries; or it does again.
+    """
 
     is_full: bool
+    words: str | None = None
 
 
 class CheckpointDone(Frozen):

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from itertools import repeat
 from typing import Final, assert_never
 
@@ -11,6 +11,7 @@ import structlog
 import trio
 from trio_util import AsyncValue
 
+from mynode.actors.auxiliary.space import SpaceActor
 from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.health import Health, Trouble
@@ -80,7 +81,7 @@ from mynode.raft.effects import (
     Send,
 )
 from mynode.raft.log import ENTRY_OVERHEAD_BYTES
-from mynode.raft.messages import Entry, EntryKind, Heartbeat, HeartbeatResponse, Message, Proposal
+from mynode.raft.messages import AppendRequest, Entry, EntryKind, Heartbeat, HeartbeatResponse, Message, Proposal
 from mynode.session.api import KnownMembers
 from mynode.session.tracing import Point
 from mynode.transactions.lock_messages import TurnedAway
@@ -132,6 +133,7 @@ class RaftActor:
         tracer: Tracer,
         ticker: Ticker,
         gate: ClearGate,
+        space: SpaceActor,
     ) -> None:
         """`clock` measures leases and round trips in seconds, and must never stop. `now_ms` dates new entries."""
         self._core = core
@@ -144,6 +146,7 @@ class RaftActor:
         self._state_machine = state_machine
         self._locks = locks
         self._gate = gate
+        self._space = space
         self._front = front
         self._links = links
         self.membership = core.membership
@@ -176,6 +179,8 @@ class RaftActor:
         self._aged: set[ProposalId | int] = set()
         self._unsent: list[ApplyEntries | OpenViews | RefuseViews] = []
         self._is_disk_full = False
+        self._left_behind = ""
+        """Why the node stores no more entries, although its log could still be written."""
         self._operators = OperatorAsks(core.status().node_id)
         self._admitting: Term | None = None
         """The term of the `AdmitProposals` in the running step, or of the clear gate that proposals have passed."""
@@ -259,7 +264,10 @@ class RaftActor:
             match message:
                 case FromPeer():
                     self._streams[message.sender] = message.refuse
-                    steps += map(events.Receive, repeat(message.sender), message.messages)
+                    received: Iterable[Message] = message.messages
+                    if self._space.is_tight:
+                        received = filter(self._has_room_for, received)
+                    steps += map(events.Receive, repeat(message.sender), received)
                 case ReadAsk():
                     readers.append(message.reply)
                     if message.meanwhile is not None:
@@ -280,8 +288,8 @@ class RaftActor:
                     steps.append(events.Admit(message.term, message.offered))
                 case LoadDone(generation, first, entries):
                     steps.append(events.EntriesLoaded(generation, first, entries))
-                case DiskFull(is_full):
-                    steps.extend(self._heard_of_room(is_full=is_full))
+                case DiskFull():
+                    steps.extend(self._heard_of_room(message))
                 case CheckpointDone(index):
                     self._checkpoint = message
                     steps.append(events.SnapshotTaken(index))
@@ -324,10 +332,22 @@ class RaftActor:
             self._next_token += 1
         return steps
 
-    def _heard_of_room(self, *, is_full: bool) -> list[events.Event]:
+    def _has_room_for(self, message: Message) -> bool:
+        if not isinstance(message, AppendRequest) or not message.entries:
+            return True
+        size_bytes = sum([len(entry.payload) for entry in message.entries])
+        return self._space.accepts_entries(message.entries[-1].index, size_bytes)
+
+    def _heard_of_room(self, news: DiskFull) -> list[events.Event]:
         """If the disk is full and this node leads, hand leadership to a node that can still write."""
-        if is_full:
-            self._health.begins(Trouble.DISK_FULL, "its disk is full, so it accepts no writes until there is space")
+        if news.words is None:
+            self._space.log_is_stuck = news.is_full
+            self._space.wake()
+        else:
+            self._left_behind = news.words
+        if is_full := bool(self._space.log_is_stuck or self._left_behind):
+            words = self._left_behind or "its disk is full, so it accepts no writes until there is space"
+            self._health.begins(Trouble.DISK_FULL, words)
         else:
             self._health.ends(Trouble.DISK_FULL)
         self._is_disk_full = is_full
@@ -449,7 +469,7 @@ class RaftActor:
         """After a checkpoint, delete the log entries that this node does not need and others are unlikely to."""
         index, kept_after = checkpoint.index, checkpoint.log_needed_after
         self._checkpoint = None
-        others_want_after = self._core.log_wanted_after
+        others_want_after = self._core.log_wanted_after(self._space.unwaited_peers())
         needed_after = kept_after if others_want_after is None else min(kept_after, others_want_after)
         wanted_after = min(needed_after, index - self._log_margin_entries)
         self._loads.append(CutLog(wanted_after + 1, kept_after + 1, needed_after + 1, checkpoint.margin_bytes))

@@ -21,7 +21,14 @@ from mynode.actors.plumbing.open_session import Reason
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import FrontMessage, RunAlone, SessionBack
-from mynode.base.errors import InvariantViolation, MyNodeError, NoQuorumError, QueryCanceledError, ShuttingDownError
+from mynode.base.errors import (
+    InvariantViolation,
+    MyNodeError,
+    NoQuorumError,
+    QueryCanceledError,
+    ReserveError,
+    ShuttingDownError,
+)
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
 from mynode.base.pausing import Errand, GoOn, Pause, paced
@@ -244,6 +251,8 @@ class _Statement:
                 if granted.is_answered:
                     return granted.take()
             case Propose():
+                if isinstance(effect.command, FoldCommand):
+                    access.check_own_room()  # The statement's view holds the old pages. The collector has no such view.
                 if isinstance(effect.command, _BULK_COMMANDS):
                     with self._until_interrupted():
                         await self._services.errands.keep_pace(is_urgent=True)
@@ -253,7 +262,11 @@ class _Statement:
                     outcome: Reply[Outcome | TurnedAway] = Reply()
                     interruption.stop_waiting = outcome.interrupt
                     deadline = now + (OUTCOME_PATIENCE_S if interruption.reason is None else CLEAN_UP_PATIENCE_S)
-                    return await access.propose(effect.command, outcome, deadline, effect.trace)
+                    try:
+                        return await access.propose(effect.command, outcome, deadline, effect.trace)
+                    except ReserveError:
+                        if interruption.reason is None:  # Otherwise that has ended its wait for disk space.
+                            raise
             case _:
                 with self._until_interrupted():
                     return await self._wait_for(effect)

@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterator
 from typing import Final, assert_never
 
 import structlog
 import trio
 
+from mynode.actors.auxiliary.space import LOOK_AGAIN_S, SpaceActor
 from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
@@ -61,12 +62,14 @@ class StateMachineActor:
         tracer: Tracer,
         listeners: Listeners | None = None,
         hurry: Callable[[], None] = lambda: None,
+        space: SpaceActor | None = None,
     ) -> None:
         self._machine = machine
         self._newest = newest
         self._tracer = tracer
         self._listeners = listeners or Listeners()
         self._hurry = hurry
+        self._space = space
         self._inbox = inbox
         self._raft = raft
         self._unhandled: deque[StateMessage] = deque()
@@ -87,7 +90,13 @@ class StateMachineActor:
     async def _handle(self, message: StateMessage) -> None:
         match message:
             case ApplyEntries(entries, replies, tell):
-                await self._apply(entries, replies)
+                self._proposers.update(replies)
+                if self._space is not None and self._space.is_short():
+                    for entry in entries:
+                        await self._wait_for_room(self._space)
+                        await self._apply((entry,))
+                else:
+                    await self._apply(entries)
                 if tell:
                     self._raft.post(Applied())  # This always fits; see RAFT_RESERVED.
             case OpenViews(at_least, replies):
@@ -114,8 +123,22 @@ class StateMachineActor:
             case _:
                 assert_never(message)
 
-    async def _apply(self, entries: tuple[Entry, ...], replies: Mapping[LogIndex, Reply[Outcome | TurnedAway]]) -> None:
-        self._proposers.update(replies)
+    async def _wait_for_room(self, space: SpaceActor) -> None:
+        """Meanwhile, handle the messages that need not follow the entries. A snapshot must, and so ends the wait."""
+        await trio.lowlevel.checkpoint()
+        while not space.may_apply():
+            self._unhandled.extend(self._inbox.clear())
+            for message in list(self._unhandled):
+                if isinstance(message, ReplaceMachine):
+                    return
+                if not isinstance(message, ApplyEntries):
+                    self._unhandled.remove(message)
+                    await self._handle(message)
+            self._serve_views()
+            with trio.move_on_after(LOOK_AGAIN_S):
+                self._unhandled.extend(await self._inbox.drain())
+
+    async def _apply(self, entries: tuple[Entry, ...]) -> None:
         for number, part in enumerate(_slices(entries) if len(entries) > 1 else (entries,)):
             if number:
                 self._serve_views()
@@ -126,6 +149,8 @@ class StateMachineActor:
                 self._hurry()
                 self._listeners.end_in_dropped(view, self._newest.value.version)
             self._newest.show(view)
+            if self._space is not None:
+                self._space.applied()
             self._tracer.reached(Point.APPLIED, part)
             if self._machine.notifications:  # before the outcomes, so that a sender has its own before its reply
                 self._listeners.deliver(self._machine.notifications.values())

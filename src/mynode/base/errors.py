@@ -142,6 +142,16 @@ class DiskFullError(DiskError):
     retryable = True
 
 
+class ReserveError(DiskFullError):
+    """A write would take from the reserve on the disks of a majority, so no other node accepts it either."""
+
+    retryable = False
+
+
+class ScatteredWritesError(ReserveError):
+    """The writes have no room in one step, with the copies of all their leaves. Staged, they may fit."""
+
+
 class CorruptionError(MyNodeError):
     """A file is damaged: a checksum or its format is wrong.
 

@@ -334,6 +334,9 @@ MAX_LOG_BYTES: Final = 1024 * MIB
 MIN_LOG_MARGIN_BYTES: Final = 4 * MIB
 MAX_LOG_MARGIN_BYTES: Final = 256 * MIB
 """Entries that no node is known to need are kept only while the log is shorter than a snapshot, within these bounds."""
+MIN_RESERVE_BYTES: Final = 16 * MIB
+MAX_RESERVE_BYTES: Final = 256 * MIB
+"""The room that a node keeps on its disk, unless that is small; see `actors.plumbing.room`."""
 SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 """How far the newest segment's file is filled with zeros in advance."""
 

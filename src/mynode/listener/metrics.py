@@ -93,6 +93,12 @@ class NodeCollector(Collector):
         changes, pages = gauges["leader_changes", ""](), gauges["page_file_bytes", ""]()
         yield CounterMetricFamily("mynode_leader_changes", "How often a leader was elected.", value=changes)
         yield GaugeMetricFamily("mynode_page_file_bytes", "Size of the data file.", pages)
+        for name, text in (
+            ("disk_free_bytes", "Free space in the file system of the data directory, with the node's reserve."),
+            ("disk_spare_bytes", "By how much the data can grow before the node reaches its reserve."),
+            ("writes_refused", "1 while the cluster refuses writes that need disk space, else 0."),
+        ):
+            yield GaugeMetricFamily(f"mynode_{name}", text, float(gauges[name, ""]()))
         queues = GaugeMetricFamily("mynode_queue_length", "Messages waiting in an actor's inbox.", labels=["actor"])
         for (name, label), measure in gauges.items():
             if name == "queue_length":

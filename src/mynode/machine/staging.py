@@ -164,22 +164,22 @@ class Staging:
         invariant(all(floor < each.version for each in self.overlays), "the watermark stays below every overlay")
 
 
-def next_fold(tree: OverlaidTree) -> FoldCommand:
-    """A command that folds as many parts, or writes of one part, as change at most about `FOLDED_LEAVES` leaves.
+def next_fold(tree: OverlaidTree, most_leaves: int = FOLDED_LEAVES) -> FoldCommand:
+    """A command that folds as many parts, or writes of one part, as change at most about so many leaves.
 
     The proposer decides this, because the leaves of two nodes may differ, whereas what an entry does must not.
     """
     plain = without_overlays(tree)
-    parts = tree.overlays[0].next_parts(plain, FOLDED_PARTS)
+    parts = tree.overlays[0].next_parts(plain, min(FOLDED_PARTS, most_leaves))
     slots = plain.leaf_slots(parts[0][0], parts[-1][1] + b"\0")
-    beyond = next(islice(slots, FOLDED_LEAVES, None), None)
+    beyond = next(islice(slots, most_leaves, None), None)
     near = len(parts) if beyond is None else bisect_left([last for _, last, _ in parts], beyond[0])
-    small = bisect_right(list(accumulate([count for _, _, count in parts])), FOLDED_LEAVES)
+    small = bisect_right(list(accumulate([count for _, _, count in parts])), most_leaves)
     if near or small:
         return FoldCommand(max(near, small))
     first, last, count = parts[0]
     leaves = len(list(islice(plain.leaf_slots(first, last + b"\0"), count)))
-    return FoldCommand(1, count * FOLDED_LEAVES // leaves)
+    return FoldCommand(1, max(1, count * most_leaves // leaves))
 
 
 def unpublished(tree: Tree) -> dict[int, Version]:

@@ -127,13 +127,17 @@ class Sweep:
 
     Args:
         newest: returns the newest tree.
+        most_rewritten: returns how many leaves with tombstones the next collection may change, if that is limited.
 
     Attributes:
         step_leaves: the size of the next collection. The caller can fit it to the speed of the nodes.
         oldest_left: the oldest tombstone that `tombstones` has seen and left; None if there was none.
     """
 
-    def __init__(self, newest: Callable[[], Tree], watermark: Version) -> None:
+    def __init__(
+        self, newest: Callable[[], Tree], watermark: Version, most_rewritten: Callable[[], int | None] = lambda: None
+    ) -> None:
+        self._most_rewritten = most_rewritten
         self._newest = newest
         self._watermark = watermark
         self.step_leaves = COLLECT_STEP_LEAVES
@@ -179,8 +183,9 @@ class Sweep:
     def _find_tombstones(self, start: bytes) -> tuple[list[KeyRange], bytes | None]:
         """Neighbouring leaves with expired tombstones become one range."""
         tree, found, left, extends = self._newest(), list[KeyRange](), float(self.step_leaves), False
+        rewritten = self._most_rewritten() or self.step_leaves
         for low, child in tree.leaf_slots(start, keyspace.MACHINE, with_tombstones=True):
-            if left <= 0:
+            if left <= 0 or not rewritten:
                 return found, low
             if isinstance(child, int) and not child & HAS_TOMBSTONES:
                 left, extends = left - 1 / _SKIPPED_PER_LEAF, False
@@ -189,6 +194,7 @@ class Sweep:
             else:
                 found.append((found.pop()[0], expired[1]) if extends else expired)
                 left, extends = left - (1 if extends else _EDGE_COST), True
+                rewritten -= 1
         return found, None
 
     def _expired_in(self, leaf: Leaf, low: bytes) -> KeyRange | None:

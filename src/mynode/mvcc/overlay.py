@@ -37,7 +37,7 @@ import msgpack
 
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
-from mynode.base.limits import STAGED_PART_BYTES
+from mynode.base.limits import STAGED_ENTRY_BYTES, STAGED_PART_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.chunks import Chunk, WriteChunk, aligned, decode_chunk, within
 from mynode.mvcc.history import KEY_AT, NUMBER_BYTES, decode_number, encode_number
@@ -47,6 +47,7 @@ from mynode.storage.pages.sizes import stored_bytes
 from mynode.storage.tree import FAN_OUT, Tree, TreeReader
 
 COUNT_BYTES: Final = 4
+_COUNTED_PARTS: Final = 512
 _KEPT_PARTS: Final = 16
 
 
@@ -122,6 +123,13 @@ class Overlay:
         """Whether any of its values has further pieces."""
         return (tree.first_key(self._pieces) or b"").startswith(self._pieces)
 
+    def left_to_fold(self, tree: Tree) -> tuple[int, int]:
+        """How many writes it has, and how long their further pieces are; at most about that, if they are very many."""
+        counts = [count for _, _, count in self.next_parts(tree, _COUNTED_PARTS)]
+        parts = len(counts) if len(counts) < _COUNTED_PARTS else _most_records(tree, self.bounds, self.parts)
+        pieces = tree.count_in(self._pieces, after_prefix(self._pieces))
+        return sum(counts) * parts // max(1, len(counts)), pieces * STAGED_ENTRY_BYTES
+
     def piece_key(self, last: bytes, number: int) -> bytes:
         """Where the piece is stored that the transaction's entry `number` has added to the value of `last`."""
         return self._pieces + len(last).to_bytes(COUNT_BYTES) + last + encode_number(number)
@@ -171,6 +179,10 @@ class Overlay:
             return 0
         count = int.from_bytes(_value(tree, self.bounds + part[1])[:COUNT_BYTES])
         return count * max(0.5, tree.estimated_count(self.bounds + low, self.bounds + high))
+
+
+def _most_records(tree: Tree, low: bytes, high: bytes) -> int:
+    return FAN_OUT * sum(1 for _ in tree.leaf_slots(low, high))
 
 
 def _value(tree: TreeReader, key: bytes) -> bytes:

@@ -8,6 +8,7 @@ from pathlib import Path
 
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.disk import Disk
+from mynode.base.disk.ballast import BallastedDisk
 from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation
@@ -17,6 +18,7 @@ from mynode.storage.incoming_snapshot import finish_install
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.raft_log import RaftLog
+from mynode.storage.raft_log.format import FILE_PREFIX
 from mynode.storage.raft_log.recovery import has_previous_format
 
 
@@ -26,7 +28,7 @@ class NodeFiles(Frozen):
     `incarnation` identifies their data directory.
     """
 
-    disk: Disk
+    disk: BallastedDisk
     raft_log: RaftLog
     engine: PageEngine
     incarnation: Incarnation
@@ -51,6 +53,7 @@ class NodeFiles(Frozen):
             CorruptionError: a file is damaged, or the log does not continue where the tree ends.
             DiskError: the disk failed or is full.
         """
+        disk = BallastedDisk(disk, FILE_PREFIX)
         if has_previous_format(disk):
             from mynode.upgrade.directory import upgrade_directory  # only now, because it runs once in a node's life
 

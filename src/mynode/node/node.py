@@ -20,6 +20,7 @@ from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.auxiliary.collector import CollectorActor
 from mynode.actors.auxiliary.errands import ErrandsActor
 from mynode.actors.auxiliary.locks import LocksActor
+from mynode.actors.auxiliary.space import SpaceActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.auxiliary.timekeeper import TimekeeperActor
 from mynode.actors.auxiliary.tracer import Tracer
@@ -47,6 +48,7 @@ from mynode.actors.plumbing.ports import (
     TraceRequest,
     TraceResponse,
 )
+from mynode.actors.plumbing.room import Room
 from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.plumbing.state_access import ProposalIds, StateAccess
 from mynode.actors.plumbing.ticker import Ticker
@@ -199,10 +201,11 @@ class Node:
             post=self._links.post,
             membership=lambda: self.raft.membership,
         )
-        allowance = Allowance(TemporaryFiles(files.disk), self._shares.work, work_bytes)
-        self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         machine = Machine(files.engine)
         self.newest_view = NewestView(machine.view())
+        self.space = self._make_space(files)
+        allowance = Allowance(TemporaryFiles(files.disk, self.space.check_temporary), self._shares.work, work_bytes)
+        self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
         self._timekeeper = TimekeeperActor(
@@ -219,6 +222,7 @@ class Node:
             tracer=self.tracer,
             listeners=self.registry.backends.listeners,
             hurry=self._access.hurry,
+            space=self.space,
         )
         self._make_gauges()
         self.front = self._make_front()
@@ -256,8 +260,26 @@ class Node:
             measures=self.measures,
         )
 
+    def _make_space(self, files: NodeFiles) -> SpaceActor:
+        return SpaceActor(
+            self.node_id,
+            files.disk,
+            files.engine,
+            log_bytes=files.raft_log.size_bytes,
+            newest=self.newest_view,
+            links=self._links,
+            raft=self._raft_inbox,
+            checkpointer=self._pages_inbox,
+            membership=lambda: self.raft.membership,
+            leader=lambda: None if (known := self.raft.leader.value) is None else known.leader,
+            run_blocking=self._surroundings.run_blocking,
+        )
+
     def _make_gauges(self) -> None:
         gauges = self.measures.gauges
+        gauges["disk_free_bytes", ""] = self.space.free_bytes
+        gauges["disk_spare_bytes", ""] = self.space.spare_bytes
+        gauges["writes_refused", ""] = self.space.is_full
         gauges["page_file_bytes", ""] = self._checkpointer.file_bytes
         gauges["leader_changes", ""] = lambda: self.raft.leader_changes
         gauges["has_lease", ""] = self.raft.has_lease
@@ -294,6 +316,7 @@ class Node:
             gate=self._gate,
             health=self.health,
             tracer=self.tracer,
+            space=self.space,
         )
 
     def _make_checkpointer(self, files: NodeFiles, checkpoint_entries: int) -> CheckpointerActor:
@@ -304,6 +327,7 @@ class Node:
             raft=self._raft_inbox,
             log_store=self._log_inbox,
             state_machine=self._state_inbox,
+            space=self.space,
             checkpoint_entries=checkpoint_entries,
             checkpoint_bytes=self._shares.unwritten,
             run_blocking=self._surroundings.run_blocking,
@@ -353,6 +377,7 @@ class Node:
             proposal_ids=self._proposal_ids,
             measures=self.measures,
             alarms=self._alarms,
+            space=self.space,
         )
         self._engine.numbers.source = self.errands = ErrandsActor(
             self._identity.node_id,
@@ -371,6 +396,7 @@ class Node:
             errands=self.errands,
             leader=self.raft.leader,
             now_ms=self.clock.now_ms,
+            space=self.space,
         )
         self.locks = LocksActor(
             self.node_id,
@@ -477,6 +503,7 @@ class Node:
             nursery.start_soon(self._log_store.run)
             nursery.start_soon(self._state_machine.run)
             nursery.start_soon(self._checkpointer.run)
+            nursery.start_soon(self.space.run)
             nursery.start_soon(self.raft.run)
             nursery.start_soon(self.locks.run)
             nursery.start_soon(self._batcher.run)
@@ -499,7 +526,8 @@ class Node:
     @property
     def warnings(self) -> tuple[str, ...]:
         """See `NodeStatus.warnings`."""
-        return (*self._surroundings.warnings(self._surroundings.now()), *self.upgrader.warnings())
+        certificates = self._surroundings.warnings(self._surroundings.now())
+        return (*certificates, *self.upgrader.warnings(), *self.space.warnings())
 
     def _refusal(self) -> MyNodeError | None:
         """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
@@ -536,6 +564,9 @@ class Node:
                     self.errands.receive(sender, message)
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
+                    self.space.heard(sender)
+                case Room():
+                    self.space.heard(sender, message)
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
         if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES:
@@ -615,8 +646,7 @@ class Node:
 
     async def copy_state(self) -> tuple[ReadView, int]:
         """See `ClusterPort.copy_state`."""
-        view = await self._access.open_fresh_view()
-        return await self._collector.fold(view, is_urgent=True), self.clock.now_ms()
+        return await self._collector.fold(await self._access.open_fresh_view(), is_urgent=True), self.clock.now_ms()
 
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """See `ClusterPort.transfer_leadership`."""

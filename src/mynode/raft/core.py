@@ -32,7 +32,7 @@ For example, a client writes through node 1, the leader of three nodes. Each lin
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Container, Sequence
 from random import Random
 from typing import assert_never
 
@@ -260,10 +260,9 @@ class RaftCore:
         """Whether this node led with a lease at its last step, for operators."""
         return self._leadership is not None and self._leadership.has_lease
 
-    @property
-    def log_wanted_after(self) -> LogIndex | None:
+    def log_wanted_after(self, ignored: Container[NodeId] = ()) -> LogIndex | None:
         """See `Leadership.log_wanted_after`; None if this node does not lead."""
-        return None if self._leadership is None else self._leadership.log_wanted_after
+        return None if self._leadership is None else self._leadership.log_wanted_after(ignored)
 
     # --- messages ----------------------------------------------------------------------------------------------------
 

@@ -8,7 +8,7 @@ send again.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Container, Iterable
 from operator import attrgetter
 from typing import Final
 
@@ -525,8 +525,7 @@ class Leadership:
 
     # --- the log's cut -----------------------------------------------------------------------------------------------
 
-    @property
-    def log_wanted_after(self) -> LogIndex | None:
+    def log_wanted_after(self, ignored: Container[NodeId] = ()) -> LogIndex | None:
         """The index after which recently heard followers still need entries; None if there are no such followers.
 
         A follower that receives a snapshot needs the entries after the snapshot. If they were cut off, it would have to
@@ -537,7 +536,7 @@ class Leadership:
             (
                 self.snapshots.index(each.peer) if each.state is ProgressState.SNAPSHOT else each.match_index
                 for each in self.progress.values()
-                if each.heard_at > oldest
+                if each.heard_at > oldest and each.peer not in ignored
             ),
             default=None,
         )

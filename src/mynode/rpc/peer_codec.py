@@ -5,6 +5,7 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | tag | message                    | fields                                                                    |
 |-----|----------------------------|---------------------------------------------------------------------------|
 | 68  | ClockReading               | time_ms                                                                   |
+| 69  | Room                       | now, soon, reserve, is_full, is_left_behind; see `actors.plumbing.room`   |
 | 73  | TraceRequest               | proposals: array of bin                                                   |
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
@@ -31,6 +32,7 @@ from mynode.actors.plumbing.ports import (
     TraceRequest,
     TraceResponse,
 )
+from mynode.actors.plumbing.room import Room
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_TIME_MS
 from mynode.raft.messages import ForwardProposals, Message
@@ -59,7 +61,7 @@ def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
     for message in messages:
         if isinstance(message, Message):
             for_raft += encode_message(message)
-        elif isinstance(message, ErrandMessage):
+        elif isinstance(message, (ErrandMessage, Room)):
             others.append(msgspec.msgpack.encode(message))
         else:
             others.append(_encode(message))
@@ -94,13 +96,14 @@ def decode_peer_messages(batch: bytes) -> tuple[PeerMessage, ...]:
 
 def _decode(item: object) -> PeerMessage:
     if type(item) is tuple and item and type(item[0]) is int and item[0] >= _FIRST_TAG:
-        return _errand_message(item) if item[0] >= errand_messages.FIRST_TAG else _other_message(item)
+        is_struct = item[0] >= errand_messages.FIRST_TAG or item[0] == Room.__struct_config__.tag
+        return _struct_message(item) if is_struct else _other_message(item)
     return decode_message(item)
 
 
-def _errand_message(item: tuple[object, ...]) -> ErrandMessage:
+def _struct_message(item: tuple[object, ...]) -> ErrandMessage | Room:
     try:
-        message: ErrandMessage = msgspec.convert(item, ErrandMessage, builtin_types=(bytes,))
+        message: ErrandMessage | Room = msgspec.convert(item, ErrandMessage | Room, builtin_types=(bytes,))
     except msgspec.ValidationError as error:
         raise ProtocolViolationError(f"a message with tag {item[0]} is malformed or unknown") from error
     return message

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING
 
 import msgpack
 
-from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError
+from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError, ReserveError
 from mynode.base.frozen import Frozen
 from mynode.base.remote_errors import RemoteError, error_from_wire
 from mynode.base.sql_errors import SqlError
@@ -87,7 +87,7 @@ def conclusively[T](submission: Submission, steps: Steps[T]) -> Steps[T | Commit
     """
     try:
         outcome: T | Committed | Refused = yield from steps
-    except (SqlError, QueryCanceledError) as error:
+    except (SqlError, QueryCanceledError, ReserveError) as error:
         if not submission.is_unsure:
             raise
         stored = yield from store_error(submission, error, (yield from open_view(OpenView(0))), is_clean_up=True)

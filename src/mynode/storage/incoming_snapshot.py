@@ -20,6 +20,7 @@ after a crash at any moment the node has either the old tree with the old log, o
 
 from __future__ import annotations
 
+from contextlib import suppress
 from dataclasses import replace
 from typing import Final
 
@@ -30,7 +31,7 @@ from mynode.base.errors import CorruptionError, DiskFullError
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.base.limits import SNAPSHOT_CHUNK_BYTES
 from mynode.storage.pages.check import check_file
-from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES, LogPoint
+from mynode.storage.pages.format import FILE_NAME, META_PAGES, PAGE_BYTES, LogPoint, decode_meta
 from mynode.storage.pages.page_file import PageFile
 from mynode.storage.raft_log import RaftLog
 
@@ -130,6 +131,14 @@ class IncomingSnapshot:
         if self._file is not None:
             self._file.close()
         self._file, self._size = None, 0
+
+
+def snapshot_bytes(first_part: bytes) -> int:
+    """The size of the snapshot that begins with these bytes; 0 if they do not say."""
+    for page in range(META_PAGES):
+        with suppress(CorruptionError):  # One of the two metas is empty.
+            return decode_meta(first_part[page * PAGE_BYTES : (page + 1) * PAGE_BYTES], page).page_count * PAGE_BYTES
+    return 0
 
 
 def is_part(name: str) -> bool:

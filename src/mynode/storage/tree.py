@@ -280,12 +280,13 @@ class Tree(TreeReader):
         base_edit_number: the `edit_number` of the base tree, from which that edit started.
         epoch: the epoch in which the edit began. Pages that this tree may reach are kept while somebody holds the tree.
         replaced: what the base tree may have in the page file and this tree no longer reaches.
+        copied_pages: about how many of those pages must be written again, because their nodes were changed.
 
     Invariants (`check_invariants`): keys ascend, separators bound their subtrees, every leaf has the same depth, every
     node but the root is between `MIN_FILL` and `FAN_OUT`, every newest mark is exact, `count` is the number of records.
     """
 
-    __slots__ = ("base_edit_number", "edit_number", "epoch", "replaced")
+    __slots__ = ("base_edit_number", "copied_pages", "edit_number", "epoch", "replaced")
 
     def __init__(
         self,
@@ -297,12 +298,14 @@ class Tree(TreeReader):
         base_edit_number: int = 0,
         epoch: Epoch | None = None,
         replaced: list[Replaced] | None = None,
+        copied_pages: int = 0,
     ) -> None:
         super().__init__(root, count, nodes)
         self.edit_number = edit_number
         self.base_edit_number = base_edit_number
         self.epoch = epoch or nodes.epoch
         self.replaced = [] if replaced is None else replaced
+        self.copied_pages = copied_pages
 
     @classmethod
     def empty(cls) -> Tree:
@@ -470,7 +473,7 @@ class TreeEditor(TreeReader):
     base tree that is no longer reachable is in `_replaced`, unless no checkpoint has written it or ever will.
     """
 
-    __slots__ = ("_base", "_dirty_since", "_epoch", "_owner", "_replaced")
+    __slots__ = ("_base", "_copied_pages", "_dirty_since", "_epoch", "_owner", "_replaced")
 
     def __init__(self, base: Tree) -> None:
         super().__init__(base.root, base.count, base._nodes)
@@ -479,6 +482,7 @@ class TreeEditor(TreeReader):
         self._dirty_since = self._nodes.dirty_since
         self._owner = next_edit_number()
         self._replaced: list[Replaced] = []
+        self._copied_pages = 0
 
     def commit(self) -> Tree:
         """Freeze the edits into a tree. The editor stays usable: it makes new copies of the nodes that it touches
@@ -492,10 +496,11 @@ class TreeEditor(TreeReader):
             base_edit_number=self._base.edit_number,
             epoch=self._epoch,
             replaced=self._replaced,
+            copied_pages=self._copied_pages,
         )
         self._base = tree
         self._owner = next_edit_number()
-        self._replaced = []
+        self._replaced, self._copied_pages = [], 0
         return tree
 
     def as_tree(self) -> Tree:
@@ -575,6 +580,7 @@ class TreeEditor(TreeReader):
         end, marks = first + len(old), [leaf.newest_version() for leaf in new]
         for leaf in old:
             self._drop(leaf)
+        self._copied_pages += sum([leaf.location.pages for leaf in old[: len(new)] if leaf.location])
         self.count += sum([len(leaf.keys) for leaf in new]) - sum([len(leaf.keys) for leaf in old])
         parent.children[first:end], parent.newest[first:end] = new, marks
         between = [leaf.keys[0] for leaf in new[1:]]
@@ -807,6 +813,7 @@ class TreeEditor(TreeReader):
         """A copy of `node` that this editor may change."""
         if node.location is not None or node.owner < self._dirty_since:
             self._drop(node)
+            self._copied_pages += 1 if node.location is None else node.location.pages
         return node.copy(self._owner)
 
     def _drop(self, item: Node | LongValue) -> None:

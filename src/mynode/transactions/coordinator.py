@@ -36,6 +36,7 @@ from typing import Final
 
 from msgspec import Struct
 
+from mynode.base.errors import ScatteredWritesError
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, SHORT_TRANSACTION_BYTES
 from mynode.base.pausing import in_place, with_pauses
@@ -620,13 +621,24 @@ class Coordinator:
 
         A caller that neither `waits` nor wants the `locks` gets the answer at once.
         A large transaction is staged first, so that it holds no fence meanwhile. It always waits.
+        So is a smaller one whose leaves are too many for the room on the disks, since a fold takes a few at a time.
         """
+        try:
+            return (yield from self._commit(submission, result, waits, locks, must_stage=False))
+        except ScatteredWritesError:
+            if not self.transaction.writes.tables():
+                raise
+        return (yield from self._commit(submission, result, waits, locks, must_stage=True))
+
+    def _commit(
+        self, submission: Submission, result: bytes, waits: bool, locks: bool, *, must_stage: bool
+    ) -> Steps[Outcome | TurnedAway]:
         writes = self.transaction.writes
         staged: Staged | Outcome | None = None
         yield from self.locks.finish_loads()
         if writes.taken_id:
             row_versions.note_id(writes)
-        if needs_staging(writes):  # The gate will not see these keys.
+        if must_stage or needs_staging(writes):  # The gate will not see these keys.
             implied = implied_locks(sorted(self._unlocked.items()), ())
             yield from self.locks.acquire({key: modes for key, modes in implied.items() if key[:1] != FENCE})
             staged = yield from stage(writes)

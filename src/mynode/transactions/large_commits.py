@@ -13,7 +13,7 @@ from itertools import chain, groupby
 from math import ceil
 from typing import Final
 
-from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError
+from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError, ReserveError
 from mynode.base.ids import LogIndex, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import (
@@ -56,7 +56,12 @@ def stage(writes: WriteSet) -> Steps[Staged | Outcome]:
     for parts in _entries(writes.parts(), min(STAGED_ENTRY_BYTES, writes.room_bytes)):
         report(Progress("committing: replicating writes", done, max(done, len(writes))))
         done += sum([part.count for part in parts])
-        outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, parts))
+        try:
+            outcome = yield from _propose_again_if_lost(StageCommand(staging, entries, parts))
+        except ReserveError:
+            if staging:  # Its parts have filled the disks. The collector would wait a while before it gives them up.
+                yield from _propose_again_if_lost(StageCommand(staging, 0, ()))
+            raise
         if not isinstance(outcome, Committed):
             return outcome
         staging, entries = staging or outcome.version, entries + 1

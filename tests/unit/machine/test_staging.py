@@ -226,9 +226,8 @@ def test_writes_that_are_not_in_parts_are_staged_alike():
 
 
 @pytest.mark.parametrize(("step", "command"), [(1, FoldCommand(2)), (100, FoldCommand(1, 8))])
-def test_an_entry_folds_fewer_parts_if_they_are_spread_over_many_leaves(monkeypatch, step, command):
-    monkeypatch.setattr(staging, "FOLDED_LEAVES", 8)
+def test_an_entry_folds_fewer_parts_if_they_are_spread_over_many_leaves(step, command):
     driver, keys = Driver(), [PREFIXES[0] + b"%04d" % number for number in range(4_000)]
     driver.commit(tuple((key, b"old") for key in keys))
     driver.commit(staged=stage(driver, [(key, b"new") for key in keys[::step][:40]]))
-    assert staging.next_fold(driver.machine.view().tree) == command
+    assert staging.next_fold(driver.machine.view().tree, 8) == command

@@ -30,7 +30,7 @@ def write(cluster: RaftCluster, first: int, count: int) -> None:
 
 
 def wanted_after(cluster: RaftCluster) -> int | None:
-    return cluster.nodes[1].core.log_wanted_after
+    return cluster.nodes[1].core.log_wanted_after()
 
 
 def tick(cluster: RaftCluster, ticks: int) -> None:
@@ -43,7 +43,7 @@ def test_followers_that_hold_all_want_nothing_older() -> None:
     cluster = elected()
     write(cluster, 1, 10)
     assert wanted_after(cluster) == 11
-    assert cluster.nodes[2].core.log_wanted_after is None, "a follower keeps nothing for others"
+    assert cluster.nodes[2].core.log_wanted_after() is None, "a follower keeps nothing for others"
 
 
 def test_what_a_follower_lacks_is_kept_for_a_while() -> None:

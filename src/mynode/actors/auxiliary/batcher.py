@@ -240,7 +240,7 @@ class BatcherActor:
             else:
                 self._access.ask_fresh_view(outcome)
         except MyNodeError as error:
-            outcome.answer(error)
+            outcome.answer(error.with_traceback(None))  # A cycle through this frame would keep the batch's view.
 
     def _follow_proposals(self, now: float) -> None:
         """This looks at the replies themselves, because a full inbox drops the messages that announce them."""

@@ -9,7 +9,8 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.log_store import RunBlocking
+from mynode.actors.auxiliary.space import SpaceActor
+from mynode.actors.log_store import FULL_DISK_RETRY_S, RunBlocking
 from mynode.actors.plumbing.errand_messages import Compaction
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.threads import in_thread
@@ -39,7 +40,7 @@ from mynode.machine.machine import Machine
 from mynode.raft.effects import InstallSnapshot, LoadSnapshot, Snapshot, StoreSnapshotChunk
 from mynode.raft.events import SnapshotInstalled, SnapshotLoaded, SnapshotStored
 from mynode.raft.membership import encode_membership
-from mynode.storage.incoming_snapshot import IncomingSnapshot, finish_install, part_checksum
+from mynode.storage.incoming_snapshot import IncomingSnapshot, finish_install, part_checksum, snapshot_bytes
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.compaction import LENIENT, THOROUGH, WORTHWHILE_PAGES, compact
 from mynode.storage.pages.format import PAGE_BYTES
@@ -74,7 +75,7 @@ class CheckpointerActor:
     so does reading and storing snapshots.
 
     If the disk is full, the checkpoint is tried again later: the last one stays valid, and the raft log has everything
-    since. Any other disk error ends the node.
+    since. Any other disk error ends the node. When room is short, `space` asks for more checkpoints.
 
     Args:
         engine: the tree on `disk`; installing a snapshot replaces it.
@@ -90,6 +91,7 @@ class CheckpointerActor:
         raft: Inbox[RaftMessage],
         log_store: Inbox[LogMessage],
         state_machine: Inbox[StateMessage],
+        space: SpaceActor,
         checkpoint_entries: int = CHECKPOINT_ENTRIES,
         checkpoint_bytes: int = CHECKPOINT_BYTES,
         run_blocking: RunBlocking = in_thread,
@@ -100,6 +102,7 @@ class CheckpointerActor:
         self._raft = raft
         self._log_store = log_store
         self._state_machine = state_machine
+        self._space = space
         self._checkpoint_entries = checkpoint_entries
         self._checkpoint_bytes = checkpoint_bytes
         self._run_blocking = run_blocking
@@ -119,6 +122,10 @@ class CheckpointerActor:
         """The version of the last VACUUM FULL that has asked for a compaction, and of the last that has got one."""
         self._stubborn_pages = 0
         """The free pages that the last compaction could not return."""
+        self._offered: set[LogIndex] = set()
+        """The checkpoints in `_held` of which only the first chunk was sent, as to a follower without room."""
+        self._refused: tuple[SnapshotStored, float] | None = None
+        """The answer to a chunk that had no room, and when to give it. Until then, the leader sends no other."""
 
     def file_bytes(self) -> int:
         """The size of the page file."""
@@ -146,8 +153,20 @@ class CheckpointerActor:
             if self._compacted < (wanted := self._wanted) <= self._engine.applied_index:
                 await self._compact(THOROUGH, keeps_margin=False)
                 self._compacted = wanted
+            elif self._space.wants_checkpoint():
+                await self._make_room()
             else:
                 await self._look()
+
+    async def _make_room(self) -> None:
+        """Checkpoints cut the log and free pages. Where no holes can be punched for those, compaction returns them."""
+        has_failed = await self._checkpoint(force=True, is_for_room=True) is None
+        if not await self._return_free_pages():
+            await self._compact(THOROUGH, keeps_margin=True)
+        await trio.sleep(FULL_DISK_RETRY_S if has_failed else _REST_S)
+
+    async def _return_free_pages(self) -> bool:
+        return not self._space.wants_free_pages() or await self._run_blocking(self._engine.return_free_pages)
 
     async def _look(self) -> None:
         """Compacting while garbage is removed would move that garbage. It is time when the last of it has gone."""
@@ -170,6 +189,8 @@ class CheckpointerActor:
         return (
             engine.applied_index - engine.durable_index >= self._checkpoint_entries
             or self._takes_much_memory()
+            or self._space.wants_checkpoint()
+            or (self._space.checkpoint_is_stuck and trio.current_time() - self._last_s >= FULL_DISK_RETRY_S)
             or trio.current_time() - self._last_s >= CHECKPOINT_INTERVAL_S
         )
 
@@ -202,13 +223,16 @@ class CheckpointerActor:
     # --- checkpoints -------------------------------------------------------------------------------------------------
 
     async def _checkpoint(
-        self, *, force: bool = False, keeps_margin: bool = True, is_spread: bool = False
+        self, *, force: bool = False, keeps_margin: bool = True, is_spread: bool = False, is_for_room: bool = False
     ) -> int | None:
         """Returns the number of pages written, which is 0 if nothing was new; None if the disk is full."""
         engine = self._engine
+        while is_for_room and self._offered:
+            del self._held[self._offered.pop()]
         try:
             checkpoint = await self._between_entries(lambda: engine.begin_checkpoint(force=force))
             if checkpoint is None:
+                self._space.checkpoint_is_stuck = False
                 return 0
             synced_pages, began_s = 0, trio.current_time()
             while checkpoint.write_slice():
@@ -222,12 +246,15 @@ class CheckpointerActor:
             await self._run_blocking(lambda: checkpoint.commit(self._is_much_unwritten))
         except DiskFullError as error:
             self._warn_full("the checkpoint", error)
+            self._space.checkpoint_is_stuck = True
             return None
         finally:
             self._last_s = trio.current_time()
-        self._is_disk_full = False
+            self._space.checkpointed()
+        self._is_disk_full = self._space.checkpoint_is_stuck = False
         log.debug("checkpoint", applied=checkpoint.applied_index, pages=checkpoint.pages_written)
         margin = max(MIN_LOG_MARGIN_BYTES, min(engine.file_bytes(), MAX_LOG_MARGIN_BYTES)) if keeps_margin else 0
+        margin = min(margin, self._space.log_allowance())
         await self._raft.send(CheckpointDone(checkpoint.applied_index, engine.log_needed_after, margin))
         return checkpoint.pages_written
 
@@ -252,12 +279,14 @@ class CheckpointerActor:
     async def _compact(self, tolerance: float, *, keeps_margin: bool) -> None:
         """Ends early if the disk is full, or if a snapshot replaces the file."""
         engine = self._engine
-        steps, before = compact(engine, tolerance), engine.file_bytes()
+        steps, before = compact(engine, tolerance, self._space.room_to_compact), engine.file_bytes()
         while (needs_checkpoint := await self._between_entries(lambda: _next_step(steps))) is not None:
             if not (needs_checkpoint or self._is_checkpoint_due()):
                 await trio.sleep(_REST_S)
-            elif await self._checkpoint(force=True, keeps_margin=keeps_margin) is None:
+            elif await self._checkpoint(force=True, keeps_margin=keeps_margin, is_for_room=True) is None:
                 break
+            else:
+                await self._return_free_pages()
             for message in self._inbox.clear():
                 await self._handle(message)
             if self._engine is not engine:
@@ -274,20 +303,26 @@ class CheckpointerActor:
     # --- sending -----------------------------------------------------------------------------------------------------
 
     async def _load(self, load: LoadSnapshot) -> None:
-        held = self._hold(load.index, load.term)
+        is_new = load.index in self._offered or load.index not in self._held
+        held = self._hold(load.index, load.term, is_progress=load.offset > 0)
         if held is None:
             await self._raft.send(SnapshotLoaded(load.generation, None, 0, is_last=False))
             return
+        if is_new and load.offset == 0:
+            self._offered.add(load.index)
+        else:
+            self._offered.discard(load.index)
         data, checksum = await self._run_blocking(lambda: _read_part(held, load))
         is_last = load.offset + len(data) >= held.size
         await self._raft.send(SnapshotLoaded(load.generation, data, checksum, is_last=is_last))
 
-    def _hold(self, index: LogIndex, term: Term) -> HeldCheckpoint | None:
+    def _hold(self, index: LogIndex, term: Term, *, is_progress: bool) -> HeldCheckpoint | None:
         """The checkpoint at that point of the log, if it is already held or is the newest one."""
         held = self._held[index][0] if index in self._held else self._engine.hold_checkpoint()
         if (held.meta.applied.index, held.meta.applied.term) != (index, term):
             return None
-        self._held[index] = held, trio.current_time()
+        if is_progress or index not in self._held:
+            self._held[index] = held, trio.current_time()
         return held
 
     async def _release_idle(self) -> None:
@@ -295,6 +330,10 @@ class CheckpointerActor:
         oldest_s = trio.current_time() - SNAPSHOT_IDLE_S
         if self._held:
             self._held = {index: item for index, item in self._held.items() if item[1] >= oldest_s}
+            self._offered.intersection_update(self._held)
+        if self._refused is not None and self._refused[1] <= trio.current_time():
+            (answer, _), self._refused = self._refused, None
+            await self._raft.send(answer)
         if self._last_part_s is not None and self._last_part_s < oldest_s:
             self._last_part_s = None
             await self._run_blocking(self._incoming.discard)
@@ -303,6 +342,11 @@ class CheckpointerActor:
 
     async def _store(self, chunk: StoreSnapshotChunk) -> None:
         self._last_part_s, size = trio.current_time(), 0
+        whole = snapshot_bytes(chunk.data) if chunk.offset == 0 else 0
+        if chunk.data and not self._space.accepts_snapshot(max(whole, len(chunk.data))):
+            await self._run_blocking(self._incoming.discard)
+            self._refused = SnapshotStored(chunk.index, chunk.term, 0), trio.current_time() + FULL_DISK_RETRY_S / 2
+            return
         try:
             size = await self._run_blocking(lambda: self._store_part(chunk, chunk.data))
         except DiskFullError as error:
@@ -334,10 +378,15 @@ class CheckpointerActor:
         await self._log_store.send(FinishInstall(lambda raft_log: finish_install(self._disk, raft_log), finished))
         await finished.wait()
         self._held.clear()
+        self._offered.clear()
+        old = self._engine
         self._engine, machine = await self._run_blocking(self._open_installed)
+        self._space.engine = self._engine
+        self._space.wake()
         replaced = trio.Event()
         await self._state_machine.send(ReplaceMachine(machine, replaced))
         await replaced.wait()
+        old.retire()
         log.info("snapshot installed", applied=snapshot.index)
         return True
 

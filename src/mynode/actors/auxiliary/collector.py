@@ -19,10 +19,11 @@ import trio
 from trio_util import AsyncValue
 
 from mynode.actors.auxiliary.errands import ErrandsActor
+from mynode.actors.auxiliary.space import SpaceActor
 from mynode.actors.plumbing.errand_messages import Compact, Compaction, FindOldest, Oldest
 from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.base.errors import MyNodeError, NodeBusyError
+from mynode.base.errors import MyNodeError, NodeBusyError, ReserveError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import COLLECT_INTERVAL_S, COLLECT_STEP_LEAVES, COUNTED_RETENTION_S
 from mynode.machine.commands import CollectCommand, Command, StageCommand
@@ -46,6 +47,7 @@ _STEP_S: Final = 0.03
 """About how long a collection should take to be committed and applied. Writes wait behind it."""
 _LONGEST_BREAK_S: Final = 40.0
 _ASK_AGAIN_S: Final = 0.05
+_NEXT_REPORT_S: Final = 1.5
 _CATCH_UP_S: Final = 1.0
 """How long VACUUM FULL waits for a node that is behind or silent."""
 
@@ -57,6 +59,7 @@ class CollectorActor:
 
     Args:
         now_ms: returns the cluster's time.
+        space: while the disks stay full, a history that is counted in entries expires at once.
     """
 
     def __init__(
@@ -66,11 +69,14 @@ class CollectorActor:
         errands: ErrandsActor,
         leader: AsyncValue[LeaderChange | None],
         now_ms: Callable[[], int],
+        space: SpaceActor,
     ) -> None:
         self._access = access
         self._errands = errands
         self._leader = leader
         self._now_ms = now_ms
+        self._space = space
+        self._was_full = False
         self._silent_since: dict[NodeId, float] = {}
         self._next_to_fold: tuple[Version, tuple[bytes, bytes, int]] | None = None
         self._own_entries = 0
@@ -108,7 +114,10 @@ class CollectorActor:
         await self._give_up_staged()
         others = self._access.newest_view.version - self._own_entries
         was_idle, self._other_entries = others == self._other_entries, others
-        expired = self._expired(is_idle=was_idle)
+        expired, is_full = self._expired(is_idle=was_idle), self._space.is_full()
+        if is_full and self._was_full and not retention_of(self._access.newest_view.tree).age_s:
+            expired = self._access.newest_view.version
+        self._was_full = is_full
         if was_idle and expired == self._swept:
             return
         self._swept = -1
@@ -134,7 +143,9 @@ class CollectorActor:
         """This view, or the first later one that has no overlays. Any node can call it."""
         while isinstance(view.tree, OverlaidTree):
             began = trio.current_time()
-            view = await self._access.open_view(await self._propose(next_fold(view.tree)))
+            command = next_fold(view.tree)
+            del view  # The command may have to wait until the pages that this view holds are free.
+            view = await self._access.open_view(await self._propose(command))
             await trio.sleep(trio.current_time() - began)  # Statements get half of the time.
             await self._errands.keep_pace(is_urgent=is_urgent)
         return view
@@ -178,7 +189,7 @@ class CollectorActor:
         return max(floor, _not_past_transactions(expired, answers.values()))
 
     def _sweep(self, reached: Version) -> Sweep:
-        return Sweep(lambda: self._access.newest_view.tree, reached)
+        return Sweep(lambda: self._access.newest_view.tree, reached, self._space.step_leaves)
 
     async def _remove_tombstones(self, reached: Version) -> None:
         began, unseen, sweep = trio.current_time(), self._access.newest_view.version + 1, self._sweep(reached)
@@ -204,8 +215,11 @@ class CollectorActor:
 
     async def _propose(self, command: Command) -> Version:
         await trio.lowlevel.checkpoint_if_cancelled()  # The wait for a proposal cannot be cancelled.
-        deadline = trio.current_time() + OUTCOME_PATIENCE_S
-        outcome = await self._access.propose(command, Reply(), deadline)
+        try:
+            outcome = await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
+        except ReserveError:  # A view may have just released its pages, and its node has not said so yet.
+            await trio.sleep(_NEXT_REPORT_S)
+            outcome = await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
         if not isinstance(outcome, Committed):
             raise NodeBusyError("the leader did not accept a collection of garbage", hint="Try again later.")
         self._own_entries += 1

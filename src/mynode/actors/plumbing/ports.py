@@ -12,6 +12,7 @@ from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from typing import Protocol, TypeAlias
 
 from mynode.actors.plumbing.errand_messages import ErrandMessage
+from mynode.actors.plumbing.room import Room
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
@@ -261,8 +262,8 @@ class TraceResponse(Frozen):
 
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
-PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | ErrandMessage
-"""All messages between nodes: Raft, locks, batches, traces, the cluster clock and errands."""
+PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | Room | ErrandMessage
+"""All messages between nodes: Raft, locks, batches, traces, the cluster clock, disk space and errands."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
 

@@ -10,6 +10,7 @@ from typing import Final
 
 import trio
 
+from mynode.actors.auxiliary.space import LOOK_AGAIN_S, UNMEASURED_BYTES, SpaceActor
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
@@ -29,14 +30,19 @@ from mynode.base.errors import NodeBusyError, OutcomeUnknownError
 from mynode.base.ids import TRACED, ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
 from mynode.base.measures import Measures
-from mynode.machine.commands import Command, encode_command
+from mynode.machine.commands import Command, FoldCommand, encode_command
+from mynode.machine.demands import Demand, demand_of
 from mynode.machine.outcomes import Outcome, horizon, is_forgotten
+from mynode.machine.staging import next_fold
+from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.view import ReadView
 from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAway
 
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
 """A statement may compute for a long time, but a cluster that leaves a proposal open for this long has no quorum."""
+_LEFT_TO_COMMIT_S: Final = OUTCOME_PATIENCE_S / 3
+"""So much of its time a command does not spend on waiting for disk space."""
 HURRY_INTERVAL_S: Final = 0.25
 """A node that waits for entries asks for a read index this often, and so counts as having clients."""
 
@@ -71,6 +77,7 @@ class StateAccess:
         proposal_ids: ProposalIds,
         measures: Measures,
         alarms: Alarms,
+        space: SpaceActor,
     ) -> None:
         self._raft = raft
         self._locks = locks
@@ -79,6 +86,8 @@ class StateAccess:
         self._proposal_ids = proposal_ids
         self.commits = measures.commits
         self._alarms = alarms
+        self._space = space
+        self.check_own_room = space.check_own_room
         self._hurried_s = -inf
 
     @property
@@ -133,9 +142,45 @@ class StateAccess:
 
         `outcome` is a new reply. Only its `interrupt`, or the deadline, can end the wait. Raft is then told to abandon
         the proposal, and answers with the outcome after all, or with an error that says what is known.
+
+        Before that, the command may have to wait for disk space. If there is none, this raises `ReserveError`.
         """
+        payload = encode_command(self._fitted(command) if type(command) is FoldCommand else command)
+        if (demand := self._demand(command, payload)) is None:
+            return await self._propose(payload, outcome, deadline, trace)
+        size_bytes = await self._wait_for_room(demand, outcome, deadline - _LEFT_TO_COMMIT_S)
+        self._space.proposed_bytes += size_bytes
+        try:
+            return await self._propose(payload, outcome, deadline, trace)
+        finally:
+            self._space.proposed_bytes -= size_bytes
+
+    def _fitted(self, fold: FoldCommand) -> FoldCommand:
+        """A smaller step, if room is short."""
+        leaves, tree = self._space.step_leaves(), self._newest.value.tree
+        return next_fold(tree, leaves) if leaves and isinstance(tree, OverlaidTree) else fold
+
+    def _demand(self, command: Command, payload: bytes) -> Demand | None:
+        """None if the command need not be checked."""
+        if len(payload) > UNMEASURED_BYTES:
+            self._space.measure()
+        return demand_of(command, len(payload)) if self._space.must_check() else None
+
+    async def _wait_for_room(self, demand: Demand, outcome: Reply[Outcome | TurnedAway], deadline: float) -> int:
+        while (size_bytes := self._space.admit(demand)) is None:
+            with trio.move_on_after(LOOK_AGAIN_S) as pause:
+                await outcome.arrived()
+            outcome.abandoned = False
+            if not pause.cancelled_caught or trio.current_time() >= deadline:  # It was interrupted, or waits in vain.
+                raise self._space.refusal(demand)
+        return size_bytes
+
+    async def _propose(
+        self, payload: bytes, outcome: Reply[Outcome | TurnedAway], deadline: float, trace: ProposalId | None
+    ) -> Outcome | TurnedAway:
         began, applied = trio.current_time(), self._newest.value.version
-        id_ = self.ask_outcome(command, outcome, trace)
+        id_ = trace or self._proposal_ids.next()
+        self._ask_raft(ProposeAsk(id_, payload, outcome, 1))
         self._alarms.set(outcome.interrupt, deadline)
         await outcome.arrived(shield=True)
         self._alarms.clear(outcome.interrupt)
@@ -149,12 +194,12 @@ class StateAccess:
             raise OutcomeUnknownError("the write may have been applied, but its outcome has been forgotten since")
         return answer
 
-    def ask_outcome(
-        self, command: Command, outcome: Reply[Outcome | TurnedAway], trace: ProposalId | None = None, clients: int = 1
-    ) -> ProposalId:
+    def ask_outcome(self, command: Command, outcome: Reply[Outcome | TurnedAway], clients: int) -> ProposalId:
         """Like `propose`, for a small command. The caller waits for the reply, and adds that time to `commits`."""
-        id_ = trace or self._proposal_ids.next()
-        self._ask_raft(ProposeAsk(id_, encode_command(command), outcome, clients))
+        id_, payload = self._proposal_ids.next(), encode_command(command)
+        if (demand := self._demand(command, payload)) is not None and self._space.admit(demand) is None:
+            raise self._space.refusal(demand)
+        self._ask_raft(ProposeAsk(id_, payload, outcome, clients))
         return id_
 
     def abandon(self, id_: ProposalId) -> None:

@@ -23,9 +23,17 @@ from collections.abc import Callable
 from typing import Final, Protocol
 
 from mynode.base.errors import DiskError, DiskFullError
+from mynode.base.frozen import Frozen
 
 _FULL: Final = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 """No space left, the user's quota is used up, or the process may write no larger file (`ulimit -f`)."""
+
+
+class Space(Frozen):
+    """The size of a file system, and how much of it this process can still use."""
+
+    capacity_bytes: int
+    free_bytes: int
 
 
 class File(Protocol):
@@ -52,6 +60,14 @@ class File(Protocol):
         """Shorten the file to `length`, or extend it with zeros."""
         ...
 
+    def allocate(self, length: int) -> None:
+        """Extend the file with zeros that take space on the disk, which those of `truncate` need not."""
+        ...
+
+    def punch(self, offset: int, length: int) -> bool:
+        """Return the space of these bytes to the file system; they then read as zeros. False if it cannot do that."""
+        ...
+
     def sync(self) -> None:
         """Make the content and the size durable."""
         ...
@@ -67,6 +83,10 @@ class File(Protocol):
 
 class Disk(Protocol):
     """A directory of files."""
+
+    def space(self) -> Space | None:
+        """None if the file system has no known limit."""
+        ...
 
     def list(self) -> list[str]:
         """The names of all files, sorted."""

@@ -18,11 +18,13 @@ import random
 from enum import Enum
 from itertools import repeat
 from typing import Final
+from weakref import WeakKeyDictionary
 
-from mynode.base.disk import disk_error, read_fully, write_fully
+from mynode.base.disk import Space, disk_error, read_fully, write_fully
 from mynode.base.errors import DiskError
 
 SECTOR_BYTES = 512
+_BLOCK_BYTES: Final = 4096
 
 NO_POWER: Final = "the machine has no power"
 
@@ -46,15 +48,22 @@ class _Content:
     Invariant: without a failed sync, `cached` and `durable` differ only in `dirty` sectors and, if `resized`, in size.
     """
 
-    __slots__ = ("cached", "dirty", "durable", "resized")
+    __slots__ = ("cached", "dirty", "durable", "holes", "resized")
 
     def __init__(self) -> None:
         self.cached = bytearray()
         self.durable = bytearray()
         self.dirty: set[int] = set()
         self.resized = False
+        self.holes: set[int] = set()
+        """The numbers of the blocks that take no space."""
+
+    def holes_in(self, offset: int, length: int) -> set[int]:
+        blocks = range(offset // _BLOCK_BYTES, -(-(offset + length) // _BLOCK_BYTES))
+        return self.holes.intersection(blocks) if self.holes else set()
 
     def write(self, offset: int, data: memoryview) -> None:
+        self.holes -= self.holes_in(offset, len(data))
         if offset > len(self.cached):
             self.truncate(offset)
         end = offset + len(data)
@@ -66,6 +75,7 @@ class _Content:
         old = len(self.cached)
         if length < old:
             del self.cached[length:]
+            self.holes -= self.holes_in(length, old - length)
         else:
             self.cached.extend(bytes(length - old))
         self._mark(min(old, length), max(old, length))
@@ -100,6 +110,7 @@ class _Content:
             kept = rng.choice((0, len(new), rng.randint(0, len(new))))
             self.durable[start : start + kept] = new[:kept]
         self.cached = bytearray(self.durable)
+        self.holes = {block for block in self.holes if (block + 1) * _BLOCK_BYTES <= size}
         self.clean()
 
 
@@ -119,6 +130,7 @@ class MemoryFile:
         self._content = content
         self._power_losses = disk.power_losses
         self._closed = False
+        disk.open_files[self] = content
 
     @property
     def name(self) -> str:
@@ -147,7 +159,9 @@ class MemoryFile:
 
     def _write_some(self, offset: int, data: memoryview) -> int:
         growth = max(0, offset + len(data) - len(self._content.cached))
-        room = self._disk.room_bytes(self._content)
+        room = self._disk.room_bytes() - _BLOCK_BYTES * len(self._content.holes_in(offset, len(data)))
+        if room < 0:
+            raise OSError(errno.ENOSPC, "No space left on device")
         if growth > room:
             data = data[: len(data) - (growth - room)] if len(data) > growth - room else data[:0]
             if not data:
@@ -161,6 +175,16 @@ class MemoryFile:
         self._disk.meet_faults(Operation.TRUNCATE, self._name)
         self._content.truncate(length)
 
+    def allocate(self, length: int) -> None:
+        self.write(self.size(), bytes(length - self.size()))
+
+    def punch(self, offset: int, length: int) -> bool:
+        end = min(offset + length, self.size())
+        if self._disk.punches_holes and offset < end:
+            self._content.write(offset, memoryview(bytes(end - offset)))
+            self._content.holes.update(range(-(-offset // _BLOCK_BYTES), end // _BLOCK_BYTES))
+        return self._disk.punches_holes
+
     def sync(self) -> None:
         self._check()
         try:
@@ -173,6 +197,7 @@ class MemoryFile:
 
     def close(self) -> None:
         self._closed = True
+        self._disk.open_files.pop(self, None)
 
     def discard(self) -> None:
         self.close()
@@ -196,12 +221,16 @@ class MemoryDisk:
 
     def __init__(self, seed: int = 0, *, capacity_bytes: int | None = None, short_transfers: bool = False) -> None:
         self.capacity_bytes = capacity_bytes
+        self.punches_holes = True
+        self.foreign_bytes = 0
+        """What other programs use of the capacity."""
         self.short_transfers = short_transfers
         self.operations = 0
         """The number of calls so far that change something. A test first runs a workload once to learn how many calls
         can fail."""
         self.power_losses = 0
         self.is_without_power = False
+        self.open_files: WeakKeyDictionary[MemoryFile, _Content] = WeakKeyDictionary()
         self._rng = random.Random(seed)
         self._names: dict[str, _Content] = {}
         self._durable_names: dict[str, _Content] = {}
@@ -211,6 +240,9 @@ class MemoryDisk:
         self._syncs_with_power: dict[str, int] = {}
 
     # --- the Disk protocol ---
+
+    def space(self) -> Space | None:
+        return None if self.capacity_bytes is None else Space(self.capacity_bytes, self.room_bytes())
 
     def list(self) -> list[str]:
         self.check_power()
@@ -265,6 +297,7 @@ class MemoryDisk:
         for name in sorted(names):
             names[name].lose_power(self._rng)
         self._names = names
+        self.open_files.clear()
         self._durable_names = dict(names)
         self._pending.clear()
         self._faults.clear()
@@ -329,11 +362,13 @@ class MemoryDisk:
         del self._faults[operation]
         raise DiskError(f"cannot {operation.value} {name}: Input/output error")
 
-    def room_bytes(self, *also: _Content) -> int:
-        """By how many bytes the files can still grow. The files in `also` count even if they were deleted."""
+    def room_bytes(self) -> int:
+        """By how many bytes the files can still grow. A deleted file counts while it is open."""
         if self.capacity_bytes is None:
             return 1 << 62
-        return max(0, self.capacity_bytes - sum(len(content.cached) for content in {*self._names.values(), *also}))
+        contents = {*self._names.values(), *self.open_files.values()}
+        used = sum(len(content.cached) - _BLOCK_BYTES * len(content.holes) for content in contents)
+        return max(0, self.capacity_bytes - self.foreign_bytes - used)
 
     def shorten(self, length: int) -> int:
         """How many of `length` bytes one system call transfers; at least one."""

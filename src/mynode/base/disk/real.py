@@ -2,21 +2,35 @@
 
 from __future__ import annotations
 
+import ctypes
+import errno
 import os
 import threading
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import closing, contextmanager, suppress
+from functools import cache
 from pathlib import Path
 from typing import Final
 
-from mynode.base.disk import disk_error, durable, read_fully, write_fully
+from mynode.base.disk import Space, disk_error, durable, read_fully, write_fully
 from mynode.base.errors import DiskError
 from mynode.base.limits import FREED_AT_ONCE_BYTES, WRITE_BEHIND_BYTES
 from mynode.base.process.forks import keep_from_children
 from mynode.base.process.resting import then_rest
 
+_PUNCH_HOLE: Final = 3
+"""FALLOC_FL_PUNCH_HOLE, with FALLOC_FL_KEEP_SIZE."""
 _REST: Final = 2
 """Between two steps of shortening a file, the disk is left to others for this many times as long."""
+
+
+@cache
+def _fallocate() -> Callable[[int, int, int, int], int] | None:
+    """Only Linux has this function, and Python does not offer its modes."""
+    call = getattr(ctypes.CDLL(None), "fallocate", None)
+    if call is not None:
+        call.argtypes = ctypes.c_int, ctypes.c_int, ctypes.c_int64, ctypes.c_int64
+    return call
 
 
 @contextmanager
@@ -83,6 +97,20 @@ class RealFile:
                     os.ftruncate(self._open_fd(), step)
             os.ftruncate(self._open_fd(), length)
 
+    def allocate(self, length: int) -> None:
+        if hasattr(os, "posix_fallocate"):
+            try:
+                return os.posix_fallocate(self._open_fd(), 0, length)
+            except OSError as error:
+                if error.errno not in (errno.EOPNOTSUPP, errno.EINVAL):
+                    raise disk_error(error, "extend", self._name) from error
+        for offset in range(self.size(), length, WRITE_BEHIND_BYTES):
+            self.write(offset, bytes(min(WRITE_BEHIND_BYTES, length - offset)))
+
+    def punch(self, offset: int, length: int) -> bool:
+        call = _fallocate()
+        return call is not None and call(self._open_fd(), _PUNCH_HOLE, offset, length) == 0
+
     def sync(self) -> None:
         self._waiting_bytes = 0
         try:
@@ -125,6 +153,13 @@ class RealDisk:
 
     def __init__(self, root: Path) -> None:
         self._root = root
+
+    def space(self) -> Space | None:
+        try:
+            found = os.statvfs(self._root)
+        except OSError:  # Not every file system can tell. Writes still report a full disk.
+            return None
+        return Space(found.f_blocks * found.f_frsize, found.f_bavail * found.f_frsize) if found.f_blocks else None
 
     def list(self) -> list[str]:
         with _typed_errors("list", str(self._root)), os.scandir(self._root) as found:

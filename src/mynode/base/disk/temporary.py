@@ -9,7 +9,7 @@ A file holds blocks of bytes, and reuses the space of freed ones. Their places a
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from itertools import count
 from typing import Final
@@ -28,9 +28,14 @@ _WRITTEN_AT_ONCE_BYTES: Final = 4 * MIB
 
 
 class TemporaryFiles:
-    """Creates the temporary files of one node on its disk."""
+    """Creates the temporary files of one node on its disk.
 
-    def __init__(self, disk: Disk) -> None:
+    Attributes:
+        check_room: raises `DiskFullError` if a file must not grow by so many bytes.
+    """
+
+    def __init__(self, disk: Disk, check_room: Callable[[int], None] = lambda _: None) -> None:
+        self.check_room = check_room
         self._disk = disk
         self._numbers = count(1)
         for name in disk.list():
@@ -118,6 +123,8 @@ class BlockFile:
                 f"temporary file size exceeds temp_file_limit ({self._limit_bytes // KIB}kB)",
                 hint="Sort, group and join fewer rows or columns, or raise temp_file_limit.",
             )
+        with _explained():
+            self._files.check_room(room)
         self._end += room
         return self._end - room
 

@@ -50,7 +50,7 @@ function facts({ number: of, status, address, error }, isKilled) {
     `${number(Math.round(status.log_bytes / 1024))} KiB of log`,
     `${status.sessions} sessions`,
   ];
-  return [title, html("p", {}, words.join(" · ")), ...status.troubles.map((trouble) => html("p", { class: "wrong" }, trouble))];
+  return [title, html("p", {}, words.join(" · ")), ...[...status.troubles, ...status.warnings].map((trouble) => html("p", { class: "wrong" }, trouble))];
 }
 
 function nodeActions(of, chosen, faults) {

@@ -13,14 +13,17 @@ reach stay until that view is gone. The records do not change, so each node comp
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
+from functools import cache
 from itertools import islice, repeat
+from sys import maxsize
 from typing import Final
 
 from mynode.base.limits import MIB
 from mynode.storage.nodes import Location
 from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES, page_of
+from mynode.storage.pages.free_space import FreeSpace
 
 THOROUGH: Final = 0.05
 LENIENT: Final = 0.5
@@ -36,13 +39,14 @@ _STEP_LEAVES: Final = 32
 _DIRTY_BYTES: Final = 8 * MIB
 
 
-def compact(engine: PageEngine, tolerance: float) -> Iterator[bool]:
+def compact(engine: PageEngine, tolerance: float, room_bytes: Callable[[], int] = lambda: maxsize) -> Iterator[bool]:
     """The steps of a compaction. If a step yields True, the caller must force a checkpoint before the next one.
 
     A step takes a few milliseconds and may adopt a tree, so no edit may be open. It raises the errors of reading pages.
 
     Args:
         tolerance: the share of the file that may stay free.
+        room_bytes: returns how much the next step may move. Free pages may be holes, so filling them takes space.
     """
     yield from repeat(True, _SETTLING_CHECKPOINTS)
     for _ in range(_PASSES):
@@ -50,8 +54,9 @@ def compact(engine: PageEngine, tolerance: float) -> Iterator[bool]:
         if before.free_pages <= max(_FEW_PAGES, tolerance * before.pages):
             return
         low: bytes | None = b""
+        gaps = engine.free_space()
         while low is not None:
-            low = _move_down(engine, low, before.pages - before.free_pages)
+            low = _move_down(engine, low, before.pages - before.free_pages, gaps, room_bytes() // PAGE_BYTES)
             yield engine.unwritten_bytes >= _DIRTY_BYTES
         yield from repeat(True, _SETTLING_CHECKPOINTS)
         after = engine.status()
@@ -59,15 +64,28 @@ def compact(engine: PageEngine, tolerance: float) -> Iterator[bool]:
             return
 
 
-def _move_down(engine: PageEngine, low: bytes, end: int) -> bytes | None:
-    """Mark what lies beyond page `end` as dirty, for some leaves from key `low` on. Returns the key to continue at."""
+def _move_down(engine: PageEngine, low: bytes, end: int, gaps: FreeSpace, most_pages: int) -> bytes | None:
+    """Mark what lies beyond page `end` as dirty, for some leaves from key `low` on. Returns the key to continue at.
 
+    A run for which `gaps` has no earlier place stays where it is. Moving it would make the file longer.
+    """
+    left = most_pages
+
+    @cache
     def is_misplaced(location: Location) -> bool:
-        return page_of(location.ref) + location.pages > end
+        nonlocal left
+        page = page_of(location.ref)
+        if page + location.pages <= end or location.pages > most_pages or left <= 0:
+            return False
+        has_gap = location.pages == 1 or gaps.allocate(location.pages) < page
+        left -= has_gap * location.pages
+        return has_gap
 
     lows = [key for key, _ in islice(engine.tree.leaf_slots(low, None), _STEP_LEAVES + 1)]
     editor = engine.tree.edit()
     pages = sum(editor.rewrite(key, is_misplaced) for key in lows[:_STEP_LEAVES])
     if editor.root is not engine.tree.root:
         engine.adopt(editor.commit(), engine.applied.index, engine.applied.term, written_bytes=pages * PAGE_BYTES)
+    if left <= 0 < most_pages:
+        return low
     return lows[-1] if len(lows) > _STEP_LEAVES else None

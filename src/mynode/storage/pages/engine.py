@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections import deque
+from typing import Final
 from weakref import ReferenceType, ref
 
 from mynode.base import limits
@@ -13,11 +14,15 @@ from mynode.base.invariant import invariant
 from mynode.storage.nodes import Epoch, Leaf, Location, Replaced, next_edit_number
 from mynode.storage.pages.cache import NodeCache
 from mynode.storage.pages.checkpoint import PageCheckpoint
-from mynode.storage.pages.format import FILE_NAME, LogPoint, Meta
+from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES, LogPoint, Meta
+from mynode.storage.pages.free_space import FreeSpace
 from mynode.storage.pages.held import HeldCheckpoint
 from mynode.storage.pages.ledger import PageLedger
 from mynode.storage.pages.page_file import PageFile
 from mynode.storage.tree import Tree
+
+_RECORD_BYTES: Final = 48
+"""About what a record takes in the file besides its key and value: its version, and its share of a page's rest."""
 
 
 class PageStatus(Frozen):
@@ -69,9 +74,20 @@ class PageEngine:
         self._applied = meta.applied
         self._durable_epoch = self._checkpoint_epoch = self._nodes.epoch
         """`_durable_epoch` ends when the checkpoint after the newest durable one begins."""
-        self._is_checkpointing = False
+        self._is_checkpointing = self._is_retired = False
+        self._written_before = file.written_bytes
         self.unwritten_bytes = 0
         """About how much was adopted since the last checkpoint began. It is in memory until the next one is written."""
+        self.dirtied_bytes = 0
+        """About how much checkpoints have had to write for all adopted trees, with the copies of changed leaves."""
+        self._durable_bytes = self._checkpoint_bytes = 0
+        """`dirtied_bytes` when the newest durable checkpoint began, and when the last one did."""
+
+    @property
+    def dirty_bytes(self) -> int:
+        """About how much has yet to be written for the newest tree."""
+        written = self._file.written_bytes - self._written_before
+        return self.dirtied_bytes - min(self._checkpoint_bytes, self._durable_bytes + written)
 
     def drop_cache(self) -> None:
         """Free the cached nodes, and with them their decoded rows and columns."""
@@ -165,6 +181,8 @@ class PageEngine:
                     self._nodes.discard(item.ref)  # Older views can read it again.
             self._replaced += tree.replaced
             tree.replaced.clear()
+            added = max(0, tree.count - self._tree.count)
+            self.dirtied_bytes += written_bytes + PAGE_BYTES * tree.copied_pages + _RECORD_BYTES * added
             self._tree = tree
         self._applied = applied
         self.unwritten_bytes += written_bytes
@@ -187,6 +205,7 @@ class PageEngine:
         if self._applied.index == self._meta.applied.index and not force:
             return None
         self._is_checkpointing = True
+        self._checkpoint_bytes = self.dirtied_bytes
         self.unwritten_bytes = 0
         replaced, self._replaced, self._carried = self._carried + self._replaced, [], []
         epoch = self._nodes.epoch.number
@@ -217,6 +236,7 @@ class PageEngine:
         if meta is not None:
             self._meta, self._older = meta, self._meta
             self._durable_epoch = self._checkpoint_epoch
+            self._durable_bytes, self._written_before = self._checkpoint_bytes, self._file.written_bytes
         self._carried = carried
         self._is_checkpointing = False
 
@@ -230,6 +250,25 @@ class PageEngine:
         while (oldest := self._epochs[0]()) is None:
             self._epochs.popleft()
         return oldest.number
+
+    @property
+    def returnable_bytes(self) -> int:
+        """At most so much of the free pages still takes space on the disk."""
+        return PAGE_BYTES * min(self._ledger.freed_pages, self._ledger.space.pages)
+
+    def return_free_pages(self) -> bool:
+        """Punch holes into the file where its free pages are. False if the file system cannot do that.
+
+        Unlike compaction, this also returns gaps that are too short for any run. No checkpoint may run meanwhile.
+        """
+        try:
+            return self._file.punch(self._ledger.space)
+        finally:
+            self._ledger.freed_pages = 0
+
+    def free_space(self) -> FreeSpace:
+        """A copy of the free pages, to try out where runs would go."""
+        return FreeSpace(self._ledger.space, self._ledger.space.end)
 
     def status(self) -> PageStatus:
         """Sizes for operators."""
@@ -247,7 +286,16 @@ class PageEngine:
 
     def close(self) -> None:
         """Close the file without a checkpoint: the raft log has the rest. Closing twice is harmless."""
-        self._file.close()
+        if not self._is_retired:
+            self._file.close()
+
+    def retire(self) -> None:
+        """A snapshot has replaced the file. It closes with its last tree, however long this object lives.
+
+        Afterwards, only `close` may be called.
+        """
+        self._is_retired = True
+        del self._file, self._nodes, self._tree
 
     def check_invariants(self) -> None:
         """Check the invariants of all parts."""

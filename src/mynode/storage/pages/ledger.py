@@ -65,16 +65,18 @@ class PageLedger:
     def __init__(self, free: Iterable[Extent], given_up: Iterable[Extent], checkpoint: int, page_count: int) -> None:
         """The arguments are as in the newest meta and its free list."""
         self.space = FreeSpace(free, page_count)
+        self.freed_pages = self.space.pages
+        """How many pages have become free since somebody last reset this."""
         self._waiting = deque((GivenUp.of(checkpoint, 0, [location_of(extent) for extent in given_up]),))
 
     @property
     def waiting_pages(self) -> int:
         """How many pages are given up but not free yet."""
-        return sum(item.pages for item in self._waiting)
+        return sum(item.pages for item in self._waiting.copy())  # The checkpoint's thread may change the original.
 
     def unread_pages(self, oldest_epoch: int) -> int:
         """How many of `waiting_pages` wait only for further checkpoints, and not for a reader."""
-        return sum(item.pages for item in self._waiting if item.epoch < oldest_epoch)
+        return sum(item.pages for item in self._waiting.copy() if item.epoch < oldest_epoch)
 
     def give_up(self, item: GivenUp) -> None:
         """Note what a checkpoint no longer reaches, now that it is durable."""
@@ -92,6 +94,7 @@ class PageLedger:
                 for location in locations[-_LOCATIONS_PER_STEP:]:
                     nodes.discard(location.ref)
                     self.space.release(extent_of(location))
+                    self.freed_pages += location.pages
                 del locations[-_LOCATIONS_PER_STEP:]
                 yield
             waiting.popleft()

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Iterator
+from collections.abc import Callable, Generator, Iterable, Iterator
 from contextlib import contextmanager, suppress
 
 from mynode.base.disk import Disk, File
@@ -47,6 +47,7 @@ class PageFile:
     def __init__(self, file: File) -> None:
         self._file = file
         self._failure: DiskError | None = None
+        self.written_bytes = 0
         self._expected_pages = 1
         """A ref does not say how long its run is. But most leaves are as long as the last, so one read is enough."""
 
@@ -170,6 +171,7 @@ class PageFile:
         self.check_usable()
         try:
             self._file.write(offset, data)
+            self.written_bytes += len(data)
         except DiskError as error:
             if not isinstance(error, DiskFullError):
                 self._failure = error
@@ -186,6 +188,10 @@ class PageFile:
                 self._file.truncate(length)
                 if is_hurried():
                     return
+
+    def punch(self, extents: Iterable[Extent]) -> bool:
+        """Return the space of these free pages to the file system. False if it cannot do that."""
+        return all(self._file.punch(page * PAGE_BYTES, pages * PAGE_BYTES) for page, pages in extents)
 
     def sync(self) -> None:
         """Make all writes durable. Raises `DiskError`; the file cannot be written any more then."""
