@@ -114,12 +114,11 @@ def test_the_text_of_a_stored_expression_is_read_again() -> None:
         parse_stored_expression("1 2")
 
 
-@pytest.mark.parametrize("before", ["CREATE VIEW v AS ", "PREPARE p AS "])
-def test_the_text_of_a_query_is_read_again(before: str) -> None:
-    statement = parse(f"{before} (SELECT 1 /* one */) UNION TABLE t  ;")
-    assert isinstance(statement, ast.CreateView | ast.Prepare)
+def test_the_text_of_a_query_is_read_again() -> None:
+    statement = parse("PREPARE p AS  (SELECT 1 /* one */) UNION TABLE t  ;")
+    assert isinstance(statement, ast.Prepare)
     assert statement.text == "(SELECT 1 /* one */) UNION TABLE t"
-    assert parse(statement.text) == (statement.query if isinstance(statement, ast.CreateView) else statement.statement)
+    assert parse(statement.text) == statement.statement
 
 
 def test_a_list_of_tables_is_flat() -> None:

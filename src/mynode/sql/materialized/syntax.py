@@ -93,14 +93,13 @@ def _create(cursor: Cursor) -> Statement:
         cursor.advance()
         cursor.expect_word("PG_DEFAULT")
     cursor.expect("AS")
-    start = cursor.token.position
     with cursor.without_parameters():
         query = parse_query(cursor)
     if cursor.as_of is not None:
         raise FeatureNotSupportedError("AS OF SYSTEM TIME is for queries only", position=cursor.as_of.position)
     if cursor.into is not None:
         raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=cursor.into[1].position)
-    view = ast.CreateView(name, False, columns, query, cursor.text_since(start), 1)
+    view = ast.CreateView(name, False, columns, query, 1)
     return Create(view, if_not_exists, _with_data(cursor))
 
 

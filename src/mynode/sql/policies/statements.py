@@ -116,5 +116,5 @@ def _changed(old: Policy, written: dict[str, Any], table: Table, tables: TableNa
 def _stored(condition: ast.StoredExpression, table: Table, tables: TableNames) -> View:
     name = ast.TableName(table.schema, table.name, 0)
     select = ast.Select((), (ast.NamedTable(name, None, (), 0),), condition.expression, (), None, False, 0)
-    written = ast.CreateView(name, False, (), ast.Query(select, (), None, None, (), 0), "", 0)
+    written = ast.CreateView(name, False, (), ast.Query(select, (), None, None, (), 0), 0)
     return define_view(written, table.schema, tables.catalog)

@@ -622,7 +622,6 @@ class CreateView(Located):
     """`CREATE [OR REPLACE] VIEW view [(columns)] [WITH (options)] AS query`. The query has no parameters.
 
     Attributes:
-        text: the text of the query, for `mynode.sql.syntax.parser.parse_stored_query`.
         check_position: where WITH CHECK OPTION begins.
     """
 
@@ -630,7 +629,6 @@ class CreateView(Located):
     or_replace: bool
     columns: tuple[Identifier, ...]
     query: Query
-    text: str
     position: int
     options: ViewOptions = ()
     check_position: int | None = None

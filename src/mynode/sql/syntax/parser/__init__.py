@@ -88,7 +88,7 @@ def _into_table(statement: ast.Statement, select_position: int, table: ast.Table
 
 
 def parse_stored_expression(text: str, *, as_written: bool = False) -> ast.Expression:
-    """The syntax tree of an expression in the catalog. With `as_written`, the text is still the user's own."""
+    """The syntax tree of an expression that an older release has stored; with `as_written`, of a user's text."""
     cursor = Cursor(text, parse_query, parse_expression)
     cursor.is_stored = not as_written
     expression = parse_expression(cursor)
@@ -96,10 +96,10 @@ def parse_stored_expression(text: str, *, as_written: bool = False) -> ast.Expre
     return expression
 
 
-def parse_stored_query(text: str, *, as_written: bool = False) -> ast.Query:
+def parse_stored_query(text: str) -> ast.Query:
     """Like `parse_stored_expression`, for the query of a view."""
     cursor = Cursor(text, parse_query, parse_expression)
-    cursor.is_stored = not as_written
+    cursor.is_stored = True
     query = parse_query(cursor)
     cursor.expect(END)
     return query

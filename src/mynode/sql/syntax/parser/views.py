@@ -39,7 +39,7 @@ def parse_create_view(cursor: Cursor, *, or_replace: bool, position: int) -> ast
         cursor.expect("CHECK")
         cursor.expect_word("OPTION")
         options = (*(each for each in options if each[0] != "check_option"), ("check_option", level.lower()))
-    return ast.CreateView(view, or_replace, columns, query, text, position, options, check_position)
+    return ast.CreateView(view, or_replace, columns, query, position, options, check_position)
 
 
 def parse_view_options(cursor: Cursor, *, with_values: bool) -> ast.ViewOptions:
