@@ -103,6 +103,32 @@ async def test_a_routine_waits_before_it_catches_a_duplicate_or_a_timeout(nurser
         assert await waiting.result() == ["done"]
 
 
+@pytest.mark.parametrize(("level", "begin"), [*WAYS, ("read committed", ())])
+async def test_a_write_also_waits_for_rows_that_it_does_not_write(nursery, autojump_clock, level, begin):
+    set_up = (
+        "CREATE TABLE log (what TEXT)",
+        """CREATE FUNCTION remove(INTEGER) RETURNS TEXT LANGUAGE plpgsql AS $$
+        BEGIN DELETE FROM t WHERE id = $1; RETURN 'removed';
+        EXCEPTION WHEN foreign_key_violation THEN INSERT INTO log VALUES ('kept'); RETURN 'kept'; END $$""",
+        """CREATE FUNCTION keep() RETURNS trigger LANGUAGE plpgsql AS $$
+        BEGIN INSERT INTO log VALUES (OLD.n); RETURN NULL; END $$""",
+        "CREATE TRIGGER keep BEFORE DELETE ON late FOR EACH ROW EXECUTE FUNCTION keep()",
+    )
+    upsert = "INSERT INTO t VALUES (1, 0), (3, 3) ON CONFLICT (id) DO UPDATE SET n = 12 WHERE t.n = 11 RETURNING n"
+    async with users(nursery, *TABLES, *set_up, level=level) as (_, (a, b, _)):
+        for first, second, answer in (
+            ("DELETE FROM child", "SELECT remove(8)", ["removed"]),
+            ("UPDATE late SET n = 2", "DELETE FROM late", []),
+            ("UPDATE t SET n = 11 WHERE id = 1", upsert, [12, 3]),
+        ):
+            await a("BEGIN", first)
+            waiting = await b.waits(*begin, second)
+            await a("COMMIT")
+            assert await waiting.result() == answer
+            await b("COMMIT")
+        assert await a("SELECT what FROM log") == ["2"]
+
+
 async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_clock, monkeypatch):
     monkeypatch.setattr("mynode.mvcc.locks.MAX_ROW_LOCKS", 2)
     skipping = "INSERT INTO t (id) VALUES (9), (8), (2), (1) ON CONFLICT DO NOTHING RETURNING id"

@@ -78,7 +78,7 @@ from mynode.session.short import INSERTED, NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import Steps, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.masking import without_literals
-from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, with_asked
+from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, not_implied, with_asked
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_manager import MustWait
 from mynode.transactions.lock_table import Held
@@ -396,6 +396,8 @@ class Batch:
             locks += (key, AWAIT), (table_of(key), ROW_EXCLUSIVE)
         if not has_written:
             locks += [(key, modes) for key, modes in notes.wanted.items() if not modes & NOWAIT]
+        elif notes.wanted and not notes.is_explicit:  # Such as a row that a trigger has skipped.
+            locks += not_implied(self._transaction)
         if must_wait(session, self._members, self._transaction.view, locks, has_written):
             raise _NotThisTimeError("it must wait for another transaction")
 

@@ -298,7 +298,7 @@ class Coordinator:
             whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
             written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
-            may_skip = is_plain and not (isinstance(answer, SqlError) or routines.is_timed)
+            may_skip = is_plain and not (isinstance(answer, SqlError) or routines.is_timed or routines.has_undone)
             if may_skip and not self._gains_from_locks(statement, written):
                 return self._without_locks(statement, answer, mark, written)
             catalog = self._committed_catalog(statement)

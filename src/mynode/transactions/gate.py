@@ -87,15 +87,19 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
 
 def locks_are_implied(transaction: Transaction) -> bool:
     """Whether `implied_locks` covers all that the running statement has noted."""
-    notes, values = transaction.notes, transaction.writes.values
-    for key, modes in notes.wanted.items():
+    return not (transaction.notes.whole or any(not_implied(transaction)))
+
+
+def not_implied(transaction: Transaction) -> Iterator[tuple[bytes, Modes]]:
+    """The row locks that the running statement has noted, and that `implied_locks` does not cover."""
+    values = transaction.writes.values
+    for key, modes in transaction.notes.wanted.items():
         if key in values:
             implied = FOR_UPDATE if values[key] is None else FOR_NO_KEY_UPDATE
         else:
             implied = FOR_KEY_SHARE if key in transaction.reads.present else 0
         if not covers(implied, modes & ~NOWAIT):
-            return False
-    return not notes.whole
+            yield key, modes
 
 
 def with_asked(needed: Locks, asked: Locks) -> Locks:
