@@ -50,6 +50,14 @@ async def test_a_session_that_names_no_database_is_limited_too(nursery, autojump
         assert await client.execute("SELECT 1") == [(1,)]
 
 
+async def test_a_role_without_connect_takes_no_place(nursery, autojump_clock):
+    set_up = "CREATE USER ada", "CREATE USER bob", "CREATE DATABASE narrow CONNECTION LIMIT 1"
+    rights = "REVOKE CONNECT ON DATABASE narrow FROM PUBLIC", "GRANT CONNECT ON DATABASE narrow TO bob"
+    async with users(nursery, *set_up, *rights) as (cluster, _):
+        assert await connect(cluster, 1, "ada", "narrow") == "42501"
+        assert isinstance(await connect(cluster, 2, "bob", "narrow"), SqlClient)
+
+
 async def test_a_closed_database_lets_in_only_the_node_itself(nursery, autojump_clock):
     async with users(nursery, "CREATE DATABASE shop") as (cluster, (admin, user, _)):
         await user("SET database = shop", "CREATE TEMP TABLE t ()")

@@ -14,10 +14,10 @@ from datetime import datetime
 
 from mynode.base.sql_errors import PrerequisiteStateError, TooManyConnectionsError
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import Role
+from mynode.relation.roles import CONNECT, Role
 from mynode.relation.schema import Database
 from mynode.session.backends import Backend
-from mynode.sql.binding.privileges import database_named
+from mynode.sql.binding.privileges import database_named, denied, has_privilege
 from mynode.sql.functions.backends import BackendRow
 
 
@@ -31,13 +31,16 @@ def admit(backend: Backend, catalog: Catalog, user: str, name: str, now: datetim
     """Let the session into the database with this name or alias, unless it is there. Returns its own name.
 
     Raises:
-        InvalidCatalogNameError, PrerequisiteStateError, TooManyConnectionsError: the session stays where it was.
+        InvalidCatalogNameError, PrerequisiteStateError, InsufficientPrivilegeError, TooManyConnectionsError: the
+            session stays where it was.
     """
     database, role, before = database_named(catalog, name), catalog.roles.get(user), backend.database
     if before == database.name or backend.client.is_own:
         return database.name
     if not database.allows_connections:
         raise PrerequisiteStateError(f'database "{database.name}" is not currently accepting connections')
+    if role is not None and not has_privilege(catalog, role, database, CONNECT):
+        raise denied(database, CONNECT)
     backend.database = database.name
     try:
         if role is not None and _is_limited(role, database):
