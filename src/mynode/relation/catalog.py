@@ -638,7 +638,7 @@ def link(transaction: Transaction, key: RelationKey, children: Iterable[Relation
 
     if (table := read(key)) is None:
         return
-    found = filter(None, map(read, sorted({*table.referenced_by, *children})))
+    found = filter(None, map(read, dict.fromkeys((*table.referenced_by, *children))))
     referring = tuple(child.key for child in found if any(foreign.table == key for foreign in child.foreign_keys))
     if referring != table.referenced_by:
         put_table(transaction, replace(table, referenced_by=referring))

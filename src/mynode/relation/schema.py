@@ -382,7 +382,7 @@ class Table(Frozen):
         id: part of the keys of all rows. It is never used again after the table is dropped.
         slots: the length of new records, which includes the slots of dropped columns; see `records`.
         shortest_record: every row's record has at least this length.
-        referenced_by: keys of the tables with foreign keys to this one, in code-point order; can include its own.
+        referenced_by: keys of the tables with foreign keys to this one, the oldest first; can include its own.
         indexes: in the order of their creation, including those of UNIQUE constraints.
         owner: the id of a role. For privileges, see `roles`.
         ignores_references: changes of its rows neither check foreign keys nor cause actions (DISABLE TRIGGER ALL).

@@ -71,7 +71,7 @@ class ForeignKeys:
     """The foreign keys that a statement must check, by table id. Shared by all its executions.
 
     Attributes:
-        incoming, outgoing: in the order of their tables, and of their creation.
+        incoming, outgoing: in the order of their creation. Those from one table to another follow each other.
         cascades_fire: whether a table that actions change has triggers.
         is_observed: whether triggers may run between the events of foreign keys.
         kept: what the executions of actions share.
@@ -106,6 +106,8 @@ class ForeignKeys:
                 ):
                     if not each.parent.table.ignores_references:
                         self.incoming.setdefault(each.parent.table.id, []).append(each)
+        for references in self.incoming.values():
+            references.sort(key=lambda each: _rank(each, tables))
 
     def begin(self, context: ExecutionContext) -> Consequences:
         """Start tracking the changes of a new execution."""
@@ -400,6 +402,12 @@ class Consequences:
         is_due = missing and not self._deferred(reference, missing)
         if is_due and (row := reference.first_child(self._transaction, missing)) is not None:
             raise nothing_referred_to(reference, reference.of_child(row) or ())
+
+
+def _rank(reference: Reference, tables: Mapping[RelationKey, TableRows]) -> int:
+    """How many other tables referred to the parent before this one did."""
+    referring = tables[reference.foreign_key.table].table.referenced_by
+    return referring.index(key) if (key := reference.defined_on.key) in referring else len(referring)
 
 
 def _portions(deleted: Backlog) -> Iterator[Moves]:

@@ -5,13 +5,15 @@ writes. Foreign keys are checked at the end.
 
 They run in the order of the text, on which released programs can rely. Triggers and functions do see those writes, so
 with them the order is PostgreSQL's: the changes whose rows the main statement needs, then the main statement, and then
-the others from the last to the first, each after those whose rows it needs.
+the others from the last to the first, each after those whose rows it needs. But its BEFORE statement
+triggers fire before theirs.
 """
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager
+from dataclasses import replace
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
@@ -22,14 +24,15 @@ from mynode.mvcc.writeset import KeySet
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.execution.changes import changed_by_routine
+from mynode.sql.binding.late import routines
+from mynode.sql.execution.changes import changed_by_routine, fires_before_statement
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import PlanColumn
-from mynode.sql.plan.parts import outer_columns
+from mynode.sql.plan.parts import assigned_by, outer_columns
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 
@@ -43,31 +46,41 @@ _CLAIMED: Final = "claimed"
 def with_changes(node: plan.WithChanges, changes: Sequence[Step], statement: Step, *, uses_routines: bool) -> Execute:
     """Runs the changes and the main statement, and returns the rows of the latter. A query streams, so it runs last."""
     is_query = isinstance(node.statement, plan.Select)
-    steps = [(each.returned, step) for each, step in zip(node.changes, changes, strict=True)]
-    turns = _turns(node) if uses_routines else {column: 0 for column, _ in steps}
-    earlier: list[tuple[int, Step]] = []
-    later: list[tuple[int, Step]] = []
-    for column, step in sorted(steps, key=lambda each: turns[each[0]]):
-        (later if turns[column] and not is_query else earlier).append((column.id, step))
+    turns = _turns(node) if uses_routines else {each.returned: 0 for each in node.changes}
+    by_turn: dict[int, list[tuple[plan.CommonChange, Step]]] = {0: []}
+    for each, step in sorted(zip(node.changes, changes, strict=True), key=lambda pair: turns[pair[0].returned]):
+        by_turn.setdefault(turns[each.returned], []).append((each, step))
 
-    def run_all(changes: Sequence[tuple[int, Step]], context: ExecutionContext) -> None:
-        for column, step in changes:
+    def run_turn(turn: int, context: ExecutionContext) -> None:
+        for each, _ in reversed(by_turn[turn]):
+            _fire_before(each.change, context)
+        for each, step in by_turn[turn]:
             returned, _ = _finished(step, context)
             context.memory.take(returned.size_bytes)
-            context.outer[column] = (FoundRows([row for batch in returned for row in batch]),)
+            context.outer[each.returned.id] = (FoundRows([row for batch in returned for row in batch]),)
 
     def run(context: ExecutionContext) -> Execution:
         with as_one_statement(context):
-            run_all(earlier, context)
-            if not is_query:
-                returned, completion = _finished(statement, context)
-                run_all(later, context)
+            _fire_before(node.statement, context)
+            for turn in by_turn:
+                run_turn(turn, context)
+                if not (turn or is_query):
+                    returned, completion = _finished(statement, context)
         if is_query:
             return (yield from statement[1](context.before_statement()))
         yield from returned
         return completion
 
     return run
+
+
+def _fire_before(change: plan.Select | plan.ChangePlan, context: ExecutionContext) -> None:
+    """Fire the BEFORE statement triggers of a change. They do not fire again when it runs."""
+    if not isinstance(change, plan.Select) and fires_before_statement(change.table):
+        table = replace(change.table, triggers=tuple(each for each in change.table.triggers if not each.for_each_row))
+        routines.Firing(table, type(change).__name__.upper(), assigned_by(change), context)
+        if isinstance(change, plan.Insert) and assigned_by(change):
+            routines.Firing(table, "UPDATE", assigned_by(change), context)
 
 
 def _turns(node: plan.WithChanges) -> dict[PlanColumn, int]:

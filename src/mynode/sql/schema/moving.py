@@ -96,6 +96,6 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
             replace(foreign_key, table=keys.get(foreign_key.table, foreign_key.table))
             for foreign_key in relation.foreign_keys
         ),
-        referenced_by=tuple(sorted(keys.get(child, child) for child in relation.referenced_by)),
+        referenced_by=tuple(keys.get(child, child) for child in relation.referenced_by),
         partition=(of := relation.partition) and replace(of, parent=keys.get(of.parent, of.parent)),
     )
