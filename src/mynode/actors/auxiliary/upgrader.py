@@ -45,8 +45,8 @@ RETRY_S: Final = 1.0
 _TASK_TIMEOUT_S: Final = 7 * 24 * 3600
 """A task can rebuild an index of any size."""
 _MOST_REPORTED: Final = 20
-_PASSING_CLASSES: Final = ("08", "40", "53", "55", "57", "58")
-"""The SQLSTATEs of failures that say nothing about the object: lost leaders, conflicts, locks, a full disk."""
+_PASSING_CLASSES: Final = ("08", "40", "53", "55", "57", "58", "72")
+"""The classes of failures that say nothing about the object: lost leaders, conflicts, locks, a full disk, old views."""
 
 
 class UpgraderActor:
