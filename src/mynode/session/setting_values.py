@@ -131,6 +131,19 @@ class OneOf(Frozen):
         return word
 
 
+class SomeOf(Frozen):
+    """Reads `none`, `all`, or a list of these words."""
+
+    words: tuple[str, ...]
+
+    def __call__(self, name: str, text: str) -> str:
+        """See `Reader`."""
+        chosen = [word.strip() for word in text.lower().split(",")]
+        if chosen not in (["none"], ["all"], [""]) and not set(chosen) <= set(self.words):
+            raise invalid(name, text, f"Available values: none, all, or a list of {', '.join(self.words)}.")
+        return ", ".join(chosen)
+
+
 def only(shown: str, *synonyms: str, read: Reader = any_text) -> Reader:
     """Accepts only `shown` and what means the same here, after `read`. PostgreSQL's other values are not supported."""
     accepted = {text.lower() for text in (shown, *synonyms)}

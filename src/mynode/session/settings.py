@@ -45,6 +45,7 @@ from mynode.session.setting_values import (
     Integer,
     OneOf,
     Reader,
+    SomeOf,
     any_text,
     only,
     read_boolean,
@@ -95,7 +96,7 @@ DEFAULT_READ_ONLY: Final = "default_transaction_read_only"
 SERIALIZABLE: Final = "serializable"
 LEVELS: Final = (SERIALIZABLE, "repeatable read", "read committed", "read uncommitted")
 """The isolation levels, the strongest first."""
-WITHOUT_LIMITS: Final = {DEFAULT_READ_ONLY: "off", ROLE: NO_ROLE, "statement_timeout": "0"}
+WITHOUT_LIMITS: Final = {DEFAULT_READ_ONLY: "off", ROLE: NO_ROLE, "statement_timeout": "0", "temp_file_limit": "-1"}
 """What the node's own sessions set, so that no stored default stops their work."""
 SPELLINGS: Final = {"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}
 """The names that PostgreSQL does not show in lower case."""
@@ -544,6 +545,7 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
 }
 """Settings that programs send and that cannot change a result: the default and the reader."""
 
+_EXTRA_CHECKS: Final = SomeOf(("shadowed_variables", "strict_multi_assignment", "too_many_rows"))
 SETTINGS: Final[Mapping[str, Setting]] = {
     "application_name": Setting("", "The application's name.", read_label),
     "bytea_output": Setting("hex", "How BYTEA is written as text.", OneOf(("escape", "hex"))),
@@ -581,6 +583,11 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     **{
         f"pg_trgm.{kind}similarity_threshold": Setting(value, f"The least similarity for {symbol}.", read_fraction)
         for kind, value, symbol in (("", "0.3", "%"), ("word_", "0.6", "<%"), ("strict_word_", "0.5", "<<%"))
+    },
+    "plpgsql.check_asserts": Setting("on", "Whether ASSERT checks its condition.", read_boolean),
+    **{
+        f"plpgsql.extra_{kind}": Setting("none", f"The additional checks that give {kind}.", _EXTRA_CHECKS)
+        for kind in ("errors", "warnings")
     },
     ROLE: Setting(NO_ROLE, "The role whose privileges apply instead of the user's; see SET ROLE.", any_text),
     "row_security": Setting("on", "With off, a statement fails if policies would apply to it.", read_boolean),

@@ -169,7 +169,8 @@ def plan_statement(
         inlined, gone = tuple[Routine, ...](), frozenset[int]()
         if planner.uses.planned_once:
             bound = change_top(bound, planner.uses.with_plans)
-        if any(routine.language == "sql" for routine, _ in calls):
+        # `set_config` can change the role or the search path with which a body must be bound.
+        if any(routine.language == "sql" for routine, _ in calls) and "set_config" not in parsed.text.lower():
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         bound = with_given_values(with_computed_paths(bound))
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)

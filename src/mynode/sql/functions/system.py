@@ -21,7 +21,8 @@ from mynode.base.versions import SERVER_VERSION
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.database_names import FIRST_NAME
-from mynode.relation.roles import GUARDED_SETTINGS, OPERATOR, identity
+from mynode.relation.names import for_role, search_path, use_search_path
+from mynode.relation.roles import DEFINER, GUARDED_SETTINGS, OPERATOR, Identity, identity, use_identity
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Function
@@ -136,6 +137,9 @@ class SystemContext(CatalogContext, Protocol):
     def forget_results(self) -> None:
         """Something has changed that functions can read."""
 
+    def must_stay_undoable(self) -> None:
+        """See `ExecutionContext.must_stay_undoable`."""
+
 
 def _trigger_depth(context: SystemContext) -> int:
     return 0 if context.routines is None else int(context.routines.activation.trigger_depth)
@@ -222,6 +226,34 @@ def _setting_if_known(context: SystemContext, name: str, missing_ok: bool) -> st
 HAS_SET: Final = "has set"
 """A key in `ExecutionContext.kept` once the statement has called `set_config`."""
 
+IS_PENDING: Final = "settings are pending"
+"""A key in `ExecutionContext.kept` while the engine does not see a built-in setting that `set_config` has changed."""
+
+
+def refresh(context: SystemContext) -> None:
+    """Let the engine see the changed settings. A SECURITY DEFINER routine keeps its role."""
+    if context.settings is not None:
+        who = identity()
+        context.settings.set_variables()
+        follow_read_only(context)
+        if who.login_id == DEFINER:
+            use_identity(who)
+            use_search_path(for_role(search_path(), who.role))
+
+
+def apply_pending(context: SystemContext) -> None:
+    """Let the rest of the statement run with the role and the search path that its `set_config` has chosen."""
+    context.must_stay_undoable()
+    del context.kept[IS_PENDING]
+    refresh(context)
+    context.forget_results()
+
+
+def _identity(context: SystemContext) -> Identity:
+    if IS_PENDING in context.kept:
+        apply_pending(context)
+    return identity()
+
 
 def follow_read_only(context: SystemContext) -> None:
     """Let READ ONLY hold at once for a statement that has set it. A plain query cannot write anyway."""
@@ -239,6 +271,8 @@ def _set_config(context: SystemContext, name: str | None, text: str | None, is_l
     context.forget_results()
     context.kept[HAS_SET] = True
     value = settings_of(context).set(name, text, local=bool(is_local), catalog=catalog)
+    if "." not in name:
+        context.kept[IS_PENDING] = True
     if name == _READ_ONLY:
         follow_read_only(context)
     return value
@@ -260,10 +294,10 @@ SYSTEM: Final = (
     Function("version", (), TEXT, lambda: f"PostgreSQL {SERVER_VERSION}"),
     *(Function(name, (), TEXT, _database, takes_context=True) for name in ("current_database", "current_catalog")),
     *(
-        Function(name, (), TEXT, lambda _: identity().role, takes_context=True)
+        Function(name, (), TEXT, lambda context: _identity(context).role, takes_context=True)
         for name in ("current_user", "current_role")
     ),
-    Function("session_user", (), TEXT, lambda _: identity().user, takes_context=True),
+    Function("session_user", (), TEXT, lambda context: _identity(context).user, takes_context=True),
     Function("current_setting", (TEXT,), TEXT, _current_setting, takes_context=True),
     Function("current_setting", (TEXT, BOOLEAN), TEXT, _setting_if_known, nullable=True, takes_context=True),
     Function("set_config", (TEXT, TEXT, BOOLEAN), TEXT, _set_config, strict=False, takes_context=True, volatile=True),

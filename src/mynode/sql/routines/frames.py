@@ -35,7 +35,7 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.engine import PreparedStatement, nested
 from mynode.sql.execution.context import ExecutionContext, Memory
-from mynode.sql.functions.system import HAS_SET, settings_of
+from mynode.sql.functions.system import HAS_SET, refresh, settings_of
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use
@@ -312,7 +312,7 @@ class Frame:
                 self.context.forget_results()
                 self.activation.check_tables_in_use(self.context.unrecorded_catalog())
             elif HAS_SET in context.kept:
-                settings.refresh(self.context)
+                refresh(self.context)
                 self.context.forget_results()
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
                 return Result(names[:-1], column_types[:-1], rows, completion)

@@ -12,7 +12,7 @@ from typing import Final
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_CALL_DEPTH
 from mynode.base.pausing import pause_if_due
-from mynode.base.sql_errors import InvalidFunctionDefinitionError, UndefinedObjectError
+from mynode.base.sql_errors import DuplicateAliasError, InvalidFunctionDefinitionError, UndefinedObjectError
 from mynode.relation.keys import routine_record_key
 from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity, role_with
 from mynode.relation.routines import Routine
@@ -21,12 +21,14 @@ from mynode.sql.binding.privileges import current_role, denied, has_privilege
 from mynode.sql.execution.acting import as_definer
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.spool import Spool
+from mynode.sql.functions.system import IS_PENDING, apply_pending
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Activation, running_in, too_deep
 from mynode.sql.routines.bound_bodies import sql_in, stored_statements
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.frames import Frame
+from mynode.sql.routines.plpgsql import extra_checks
 from mynode.sql.routines.plpgsql.interpreter import Interpreter
 from mynode.sql.routines.plpgsql.nodes import Program
 from mynode.sql.routines.plpgsql.parser import parse_body
@@ -93,6 +95,8 @@ class Instance:
         A routine that returns a set adds a row to `results` for each of its values.
         """
         pause_if_due()
+        if IS_PENDING in context.kept:
+            apply_pending(context)
         routine, running = self.routine, running_in(context)
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
@@ -202,6 +206,9 @@ class Instance:
         """Look up the types of variables, or plan statements of SQL up to one that changes the schema."""
         body = body_of(self.routine)
         if isinstance(body, Program):
+            for name in body.shadowing:
+                error = DuplicateAliasError(f'variable "{name}" shadows a previously defined variable')
+                extra_checks.report("shadowed_variables", error, context)
             for variable in body.variables:
                 if isinstance(variable.type, WrittenType):
                     written_type(variable.type, context.unrecorded_catalog())

@@ -10,17 +10,16 @@ from typing import Final
 from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedSettingError
 from mynode.relation.names import (
     SearchPath,
-    for_role,
     is_temporary,
     read_path,
     search_path,
     use_search_path,
     with_temporary,
 )
-from mynode.relation.roles import DEFINER, identity, use_identity
+from mynode.relation.roles import identity
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions.system import follow_read_only
+from mynode.sql.functions.system import refresh
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
@@ -45,17 +44,6 @@ def value_of(name: str, context: ExecutionContext) -> str | None:
 def as_text(name: str, values: Sequence[str]) -> str:
     """The value of a setting that was given as a list."""
     return ", ".join(map(quoted, values) if name == _PATH else values)
-
-
-def refresh(context: ExecutionContext) -> None:
-    """Let the next statements see the changed settings. A SECURITY DEFINER routine keeps its role."""
-    if context.settings is not None:
-        who = identity()
-        context.settings.set_variables()
-        follow_read_only(context)
-        if who.login_id == DEFINER:
-            use_identity(who)
-            use_search_path(for_role(search_path(), who.role))
 
 
 def need_session(settings: Sequence[tuple[str, tuple[str, ...]]]) -> bool:

@@ -9,6 +9,7 @@ from __future__ import annotations
 from typing import Self
 
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.system import refresh
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import running_in
 
@@ -53,7 +54,7 @@ class Subtransaction:
         if context.deferral is not None and self._deferred is not None:
             context.deferral.restore(self._deferred)
         if context.settings is not None and self._mark is not None and context.settings.rollback_to(self._mark):
-            settings.refresh(context)
+            refresh(context)
         context.forget_results()
 
     def _end_scope(self, undoes: int | None) -> None:

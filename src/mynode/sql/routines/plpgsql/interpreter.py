@@ -37,7 +37,7 @@ from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.frames import Frame, Result, Sink
-from mynode.sql.routines.plpgsql import nodes
+from mynode.sql.routines.plpgsql import extra_checks, nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor
 from mynode.sql.routines.plpgsql.variables import AS_BOOLEAN, AS_INTEGER, AS_TEXT, Layout, Variables
@@ -500,6 +500,8 @@ class Interpreter:
         tree = node.query.parsed.ast if isinstance(node.query, Sql) else None
         is_query = isinstance(tree.statement if isinstance(tree, ast.WithChanges) else tree, ast.Query)
         most = (2 if node.is_strict else 1) if node.targets else None
+        if most == 1 and is_static and extra_checks.is_on("too_many_rows", self._frame.context):
+            most = 2
         result = self._execute(node.query, most=most)
         self._row_count = min(len(result.rows), 1) if is_query else max(result.completion.rows_affected, 0)
         if is_static and result.completion.tag.startswith(_SETS_FOUND):
@@ -513,11 +515,12 @@ class Interpreter:
             raise SqlSyntaxError("INTO used with a command that cannot return data")
         if node.is_strict and not result.rows:
             raise RoutineError("P0002", "query returned no rows")
-        if len(result.rows) > 1 and (
-            node.is_strict or (is_static and result.completion.tag.startswith(_SETS_FOUND[1:]))
-        ):
+        if len(result.rows) > 1 and (node.is_strict or is_static):
             hint = "Make sure the query returns a single row, or use LIMIT 1."
-            raise RoutineError("P0003", "query returned more than one row", hint=hint)
+            error = RoutineError("P0003", "query returned more than one row", hint=hint)
+            if node.is_strict or result.completion.tag.startswith(_SETS_FOUND[1:]):
+                raise error
+            extra_checks.report("too_many_rows", error, self._frame.context)
         self._variables.assign_row(node.targets, next(iter(result.rows), None), result.names, result.types)
 
     def _call(self, node: nodes.Call) -> None:

@@ -271,3 +271,5 @@ class Program(Frozen):
     variables: tuple[Variable, ...]
     found: int
     block: Block
+    shadowing: tuple[str, ...]
+    """The names of the declared variables that hide an outer one."""

@@ -115,6 +115,7 @@ class _Parser:
         self._cursors: dict[int, tuple[Sql, dict[str, int]]] = {}
         """The query and the parameters of each declared cursor."""
         self._depth = 0
+        self._shadowing: list[str] = []
         is_trigger = routine.result == TRIGGER
         for name in nodes.TRIGGER_VARIABLES if is_trigger else [each.name for each in routine.parameters]:
             self._declare(nodes.Variable(name))
@@ -132,7 +133,7 @@ class _Parser:
         self._accept(";")
         if self._token.symbol != END:
             raise self._error()
-        return nodes.Program(tuple(self._variables), self._found, block)
+        return nodes.Program(tuple(self._variables), self._found, block, tuple(self._shadowing))
 
     # --- tokens -------------------------------------------------------------------------------------------------------
 
@@ -292,6 +293,8 @@ class _Parser:
         line, name = self.line, self._name()
         if name in scope:
             raise SqlSyntaxError(f'duplicate declaration at or near "{name}"')
+        if name in self._scope:
+            self._shadowing.append(name)
         if self._accept("alias"):
             self._expect("for")
             self._scope[name] = self._reference()[0]

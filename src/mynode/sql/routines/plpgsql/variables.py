@@ -14,7 +14,7 @@ from mynode.sql.functions.json_path_changes import assigning
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
 from mynode.sql.routines.embedded_sql import Sql, check_field
 from mynode.sql.routines.frames import Frame
-from mynode.sql.routines.plpgsql import nodes
+from mynode.sql.routines.plpgsql import extra_checks, nodes
 from mynode.sql.routines.segments import Rest
 from mynode.sql.syntax import ast
 from mynode.values.arrays import even, first_number
@@ -190,8 +190,13 @@ class Variables:
         self, targets: Sequence[nodes.Target], row: Row | None, names: Sequence[str], types: Sequence[SqlType]
     ) -> None:
         """Assign a row to one variable that holds rows, or its columns to several. No row means NULLs."""
+        is_whole = len(targets) == 1 and self.holds_rows(targets[0])
+        width = len(self._declared[targets[0].slot].fields or types) if is_whole else len(targets)
+        if row is not None and len(row) != width:
+            error = DatatypeMismatchError("number of source and target fields in assignment does not match")
+            extra_checks.report("strict_multi_assignment", error, self._frame.context)
         row = (None,) * len(types) if row is None else row
-        if len(targets) == 1 and self.holds_rows(targets[0]):
+        if is_whole:
             self.assign(targets[0], Record(tuple(names), row), record_type(names, types))
             return
         for ordinal, target in enumerate(targets):
