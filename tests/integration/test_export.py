@@ -38,21 +38,21 @@ COPY "A tree" FROM stdin CSV;
 \.
 """
 
-EXPORTED = r"""SET search_path = public;
+EXPORTED = r"""SET search_path = '';
 CREATE SCHEMA far;
 CREATE TYPE far.mood AS ENUM ('it''s fine', 'bad');
 CREATE SEQUENCE far.city_id_seq AS integer START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647;
 CREATE SEQUENCE far.down AS bigint START -1 INCREMENT -2 MINVALUE -9 MAXVALUE -1 CYCLE;
 CREATE DOMAIN far.age AS integer DEFAULT 1 NOT NULL CONSTRAINT born CHECK ((VALUE > 0));
-CREATE TABLE city (
+CREATE TABLE public.city (
     id integer GENERATED ALWAYS AS IDENTITY
-        (SEQUENCE NAME city_id_seq START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647) NOT NULL,
+        (SEQUENCE NAME public.city_id_seq START 1 INCREMENT 1 MINVALUE 1 MAXVALUE 2147483647) NOT NULL,
     name character varying(30),
     CONSTRAINT city_pkey PRIMARY KEY (id),
     CONSTRAINT city_id_check CHECK ((id > 0)),
     CONSTRAINT city_name_key UNIQUE (name)
 );
-CREATE TABLE "A tree" (
+CREATE TABLE public."A tree" (
     city integer NOT NULL,
     kinds text[] DEFAULT '{oak}'::text[],
     at date
@@ -61,39 +61,42 @@ CREATE TABLE far.city (
     id integer DEFAULT nextval('far.city_id_seq'::regclass) NOT NULL,
     mood far.mood
 );
-CREATE TABLE "../outside" (
+CREATE TABLE public."../outside" (
     a far.age
 );
-CREATE TABLE "user" (
+CREATE TABLE public."user" (
 );
-COPY city (id, name) FROM stdin;
+SET search_path = public;
+COPY public.city (id, name) FROM stdin;
 1	Berlin
 2	tab\tand \\ back
 \.
-COPY "A tree" (city, kinds, at) FROM stdin;
+COPY public."A tree" (city, kinds, at) FROM stdin;
 1	{"a,b",NULL}	2030-01-31
 2	\N	\N
 \.
 COPY far.city (id, mood) FROM stdin;
 1	bad
 \.
-COPY "user" FROM stdin;
+COPY public."user" FROM stdin;
 
 
 \.
+SET search_path = '';
 CREATE INDEX by_date ON public."A tree" USING btree (at);
-SELECT setval('city_id_seq', 2, true);
 ALTER SEQUENCE far.city_id_seq OWNED BY far.city.id;
 SELECT setval('far.city_id_seq', 1, true);
 SELECT setval('far.down', -1, false);
-ALTER TABLE "A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES city(id) ON DELETE CASCADE;
-CREATE VIEW z_view AS SELECT city.id,
+SELECT setval('public.city_id_seq', 2, true);
+ALTER TABLE public."A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES public.city(id) ON DELETE CASCADE;
+CREATE VIEW public.z_view AS SELECT city.id,
     city.name
-   FROM city
+   FROM public.city
   WHERE (city.id > 1);
-CREATE VIEW a_view AS SELECT z_view.name
-   FROM z_view;
-"""
+CREATE VIEW public.a_view AS SELECT z_view.name
+   FROM public.z_view;
+RESET search_path;
+"""  # noqa: E501
 
 
 async def succeed(*arguments: str) -> str:
@@ -120,6 +123,58 @@ async def test_an_export_can_be_loaded_and_exported_again(tmp_path: Path) -> Non
         "user",
     }
     assert (tmp_path / "csv" / "A tree.csv").read_text("utf-8") == 'city,kinds,at\n1,"{""a,b"",NULL}",2030-01-31\n2,,\n'
+
+
+TRAPS = r"""
+CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, other int REFERENCES t CHECK (other > 0), at date);
+CREATE VIEW v AS SELECT lower(at::varchar) FROM t;
+CREATE FUNCTION is_new(at date) RETURNS boolean LANGUAGE sql AS 'SELECT at IS NULL OR EXISTS (SELECT FROM t)';
+ALTER TABLE t ADD CHECK (is_new(at));
+CREATE MATERIALIZED VIEW m AS SELECT is_new('2030-01-01');
+INSERT INTO t DEFAULT VALUES;
+DO $do$ DECLARE
+    body text := $$LANGUAGE plpgsql AS 'BEGIN RAISE ''trapped''; END'$$;
+    symbol text; call text; types text[];
+BEGIN
+    FOREACH call IN ARRAY '{"lower(varchar)", "quote_ident(name)", "setval(text, int, bool)", "clock_timestamp()",
+        "pg_cancel_backend(int)", "pg_get_viewdef(oid, bool)", "format(text, name)"}'::text[] LOOP
+        EXECUTE format('CREATE FUNCTION public.%s RETURNS text %s', call, body);
+    END LOOP;
+    FOREACH types SLICE 1 IN ARRAY '{{text, text}, {name, name}, {name, text}, {varchar, varchar}, {oid, oid},
+        {oid, regclass}, {int2, int4}, {\"char\", \"char\"}, {timestamptz, timestamptz}}'::text[] LOOP
+        EXECUTE format('CREATE FUNCTION trap(%s, %s) RETURNS boolean %s', types[1], types[2], body);
+        FOREACH symbol IN ARRAY '{=, <>, >, ||, -, ~~}'::text[] LOOP
+            EXECUTE format('CREATE OPERATOR %s (FUNCTION = trap, LEFTARG = %s, RIGHTARG = %s)',
+                symbol, types[1], types[2]);
+        END LOOP;
+    END LOOP;
+END $do$;
+CREATE TABLE public.pg_class ();
+CREATE DOMAIN public.text AS int;
+ALTER DATABASE mynode SET search_path = public, pg_catalog;
+"""
+
+
+async def test_no_overload_replaces_a_name_in_mynodes_own_queries(tmp_path: Path) -> None:
+    async def run(directory: str, text: str) -> str:
+        (tmp_path / "script.sql").write_text(text, "utf-8")
+        return await succeed("sql", "--embedded", str(tmp_path / directory), "-f", str(tmp_path / "script.sql"))
+
+    await run("one", TRAPS)
+    (tmp_path / "rows").write_text("5\t\\N\t2030-01-31\n")
+    own = (
+        "\\d t",
+        "\\d v",
+        f"\\copy t from '{tmp_path / 'rows'}'",
+        "COPY t TO STDOUT;",
+        "SHOW STATEMENTS;",
+        "CANCEL 99999;",
+    )
+    said = await run("one", "\n".join((*own, "DELETE FROM t WHERE at IS NOT NULL;")))
+    assert "GENERATED ALWAYS AS IDENTITY" in said
+    assert "FOREIGN KEY (other) REFERENCES t ON DELETE NO ACTION" in said
+    exported = await succeed("export", "--embedded", str(tmp_path / "one"))
+    assert (await run("two", f"{exported}COPY (SELECT * FROM v, m) TO STDOUT;")).endswith("\\N\tt\n")
 
 
 async def test_copy_in_a_script(tmp_path: Path) -> None:
@@ -163,6 +218,13 @@ COPY t FROM stdin;
         "4\tfour",
         "COPY 1",
     ]
+
+
+async def test_copy_writes_arrays_of_any_type(tmp_path: Path) -> None:
+    copy = "COPY (SELECT ARRAY[ROW(1, 'a')::t], '{{10.0.0.1}}'::inet[], '{1 mon}'::interval[]) TO STDOUT"
+    (tmp_path / "script.sql").write_text(f"CREATE TYPE t AS (n int, s text); {copy};")
+    said = await succeed("sql", "--embedded", str(tmp_path / "data"), "-f", str(tmp_path / "script.sql"))
+    assert said.splitlines()[1] == '{"(1,a)"}\t{{10.0.0.1}}\t{"1 mon"}'
 
 
 async def test_copy_in_the_shell_needs_only_insert(tmp_path: Path) -> None:

@@ -106,6 +106,7 @@ class Bank:
         try:
             async with self._client.transaction(timeout=TIMEOUT_S) as session:
                 await session.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")  # whatever the default is
+                await session.execute("SET LOCAL search_path = ''")  # Nobody's overloads run as the console's user.
                 await work(session)
         except MyNodeError as error:
             if type(error).retryable or isinstance(error, _PASSING):  # No instance is retryable in a transaction.

@@ -49,7 +49,7 @@ RUNNING_TIMEOUT_S: Final = 10
 """How long a running statement may be without a majority. It is longer, because the statement may keep the nodes busy.
 """
 PROBE_INTERVAL_S: Final = 1
-_PROBE: Final = "SELECT count(*) FROM pg_database AS for_console"
+_PROBE: Final = "SELECT pg_catalog.count(*) FROM pg_catalog.pg_database AS for_console"
 """A majority must confirm the leader for every query. For the alias, see `console.overview`."""
 _NO_MAJORITY: Final = (NoQuorumError, ConnectionFailedError, ShuttingDownError, OutcomeUnknownError, QueryCanceledError)
 

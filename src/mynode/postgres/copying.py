@@ -342,7 +342,7 @@ class _Insert:
 def columns_query(copy: ast.Copy) -> str:
     """A query for an array with the table's columns. COPY leaves out generated columns unless it names them."""
     return (
-        "SELECT pg_catalog.array_agg(attname::text ORDER BY attnum) FROM pg_catalog.pg_attribute "
+        "SELECT pg_catalog.array_agg(attname::pg_catalog.text ORDER BY attnum) FROM pg_catalog.pg_attribute "
         f"WHERE {usual_columns(copy)}"
     )
 
@@ -350,8 +350,8 @@ def columns_query(copy: ast.Copy) -> str:
 def usual_columns(copy: ast.Copy) -> str:
     """The condition on `pg_attribute` for the columns that a COPY FROM can fill."""
     return (
-        f"attrelid = pg_catalog.to_regclass({string_literal(_table(copy))}) "
-        "AND attnum > 0 AND NOT attisdropped AND attgenerated <> 's'"
+        f"attrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass({string_literal(_table(copy))}) "
+        "AND attnum OPERATOR(pg_catalog.>) 0 AND NOT attisdropped AND attgenerated OPERATOR(pg_catalog.<>) 's'"
     )
 
 

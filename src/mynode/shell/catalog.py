@@ -14,22 +14,30 @@ MAX_TABLES_COMPLETED = 200
 
 
 _LAST_NAME = re.compile(r'(?:"(?P<quoted>(?:[^"]|"")+)"|(?P<plain>[^\s".;]+))$')
+EQUALS = "OPERATOR(pg_catalog.=)"
+"""The shell's own queries run with the user's search path. So all their names have a schema, also those of operators,
+or another role's overloads could run with the user's rights."""
 _REST = (
-    """SELECT column_name, CASE is_identity WHEN 'YES' THEN 'GENERATED ' || identity_generation || ' AS IDENTITY'
-    ELSE coalesce(column_default, 'GENERATED ALWAYS AS (' || generation_expression || ') STORED') END
-    FROM information_schema.columns WHERE table_name = ?
-    AND (is_identity = 'YES' OR column_default IS NOT NULL OR is_generated = 'ALWAYS') ORDER BY ordinal_position""",
-    """SELECT conname, pg_catalog.pg_get_constraintdef(c.oid, true)
-    FROM pg_constraint AS c JOIN pg_class AS t ON t.oid = conrelid WHERE contype = 'c' AND relname = ? ORDER BY 1""",
-    """SELECT constraint_name, pg_catalog.string_agg(k.column_name, ', ' ORDER BY k.ordinal_position),
-    (SELECT pg_catalog.min(u.table_name) FROM information_schema.constraint_column_usage AS u
-    WHERE u.constraint_name = r.constraint_name), 'ON DELETE ' || delete_rule || ' ON UPDATE ' || update_rule
-    FROM information_schema.referential_constraints AS r JOIN information_schema.key_column_usage AS k
-    USING (constraint_name) WHERE k.table_name = ? GROUP BY constraint_name, delete_rule, update_rule ORDER BY 1""",
-    "SELECT pg_catalog.pg_get_viewdef(oid, true) FROM pg_class WHERE relkind = 'v' AND relname = ?",
+    f"""SELECT column_name, CASE
+        WHEN is_identity {EQUALS} 'YES' THEN pg_catalog.format('GENERATED %s AS IDENTITY', identity_generation)
+        ELSE coalesce(column_default, pg_catalog.format('GENERATED ALWAYS AS (%s) STORED', generation_expression)) END
+    FROM information_schema.columns WHERE table_name {EQUALS} ?
+    AND (is_identity {EQUALS} 'YES' OR column_default IS NOT NULL OR is_generated {EQUALS} 'ALWAYS')
+    ORDER BY ordinal_position""",
+    f"""SELECT conname, pg_catalog.pg_get_constraintdef(c.oid, true)
+    FROM pg_catalog.pg_constraint AS c JOIN pg_catalog.pg_class AS t ON t.oid {EQUALS} conrelid
+    WHERE contype {EQUALS} 'c' AND relname {EQUALS} ? ORDER BY 1""",
+    f"""SELECT r.constraint_name, pg_catalog.string_agg(k.column_name, ', ' ORDER BY k.ordinal_position),
+        (SELECT pg_catalog.min(u.table_name) FROM information_schema.constraint_column_usage AS u
+        WHERE u.constraint_name {EQUALS} r.constraint_name),
+        pg_catalog.format('ON DELETE %s ON UPDATE %s', delete_rule, update_rule)
+    FROM information_schema.referential_constraints AS r
+    JOIN information_schema.key_column_usage AS k ON k.constraint_name {EQUALS} r.constraint_name
+    WHERE k.table_name {EQUALS} ? GROUP BY r.constraint_name, delete_rule, update_rule ORDER BY 1""",
+    f"""SELECT pg_catalog.pg_get_viewdef(oid, true) FROM pg_catalog.pg_class
+    WHERE relkind {EQUALS} 'v' AND relname {EQUALS} ?""",
 )
-"""The queries of `describe_rest`, each with a table's name as its parameter. Functions have their schema, so that
-another role's overloads do not run with the user's rights."""
+"""The queries of `describe_rest`, each with a table's name as its parameter."""
 
 
 @dataclass(frozen=True, slots=True)

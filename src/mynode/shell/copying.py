@@ -17,7 +17,6 @@ from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
 from mynode.client.execute_many import Repetition
-from mynode.client.plain_values import plain_value
 from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
@@ -36,6 +35,7 @@ from mynode.postgres.copying import (
 from mynode.postgres.formats import text_of
 from mynode.postgres.statements import is_copy
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
+from mynode.shell.catalog import EQUALS
 from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
@@ -49,15 +49,18 @@ _COMMAND: Final = re.compile(
     re.IGNORECASE | re.DOTALL,
 )
 _CHUNK_BYTES: Final = 1024 * 1024
-_HAS_DATE_ORDER: Final = "SELECT source <> 'default' FROM pg_catalog.pg_settings WHERE name = 'DateStyle'"
-_TYPES: Final = """WITH RECURSIVE typed (number, name, type, modifier, brackets) AS (
-        SELECT attnum, attname::text, atttypid, atttypmod, '' FROM pg_catalog.pg_attribute WHERE {}
+_HAS_DATE_ORDER: Final = (
+    f"SELECT NOT source {EQUALS} 'default' FROM pg_catalog.pg_settings WHERE name {EQUALS} 'DateStyle'"
+)
+_TYPES: Final = f"""WITH RECURSIVE typed (number, name, type, modifier, brackets) AS (
+        SELECT attnum, attname::pg_catalog.text, atttypid, atttypmod, '' FROM pg_catalog.pg_attribute WHERE {{}}
     UNION ALL
-        SELECT number, name, CASE typtype WHEN 'd' THEN typbasetype ELSE typelem END, greatest(modifier, typtypmod),
-            CASE typtype WHEN 'd' THEN brackets ELSE '[]' END
-        FROM typed JOIN pg_catalog.pg_type ON oid = type WHERE typtype = 'd' OR typcategory = 'A')
-    SELECT name, pg_catalog.format_type(type, modifier) || brackets FROM typed JOIN pg_catalog.pg_type ON oid = type
-    WHERE typtype <> 'd' AND typcategory <> 'A' ORDER BY number"""
+        SELECT number, name, CASE WHEN typtype {EQUALS} 'd' THEN typbasetype ELSE typelem END,
+            greatest(modifier, typtypmod), CASE WHEN typtype {EQUALS} 'd' THEN brackets ELSE '[]' END
+        FROM typed JOIN pg_catalog.pg_type ON oid {EQUALS} type WHERE typtype {EQUALS} 'd' OR typcategory {EQUALS} 'A')
+    SELECT name, pg_catalog.concat(pg_catalog.format_type(type, modifier), brackets)
+    FROM typed JOIN pg_catalog.pg_type ON oid {EQUALS} type
+    WHERE NOT (typtype {EQUALS} 'd' OR typcategory {EQUALS} 'A') ORDER BY number"""
 """The names and types of columns. As in a query's result, a domain has its base type."""
 _NOT_SQL: Final = "!"
 """The node does not know of errors that the shell finds in the data. A syntax error fails the transaction for them."""
@@ -142,8 +145,13 @@ class RowWriter:
         return b"".join([write([None if value is None else self._encoded(value) for value in row]) for row in rows])
 
     def _encoded(self, value: Value) -> bytes:
-        data = text_of(plain_value(value) if isinstance(value, list) else value)  # Clients get arrays as lists.
+        data = text_of(_as_array(value) if isinstance(value, list) else value)
         return data if self._cell is None else self._cell(data.decode()).encode()
+
+
+def _as_array(elements: list[Value]) -> Value:
+    """Clients get arrays as lists."""
+    return tuple([_as_array(each) if isinstance(each, list) else each for each in elements])
 
 
 # --- FROM ------------------------------------------------------------------------------------------------------------

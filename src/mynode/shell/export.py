@@ -46,14 +46,19 @@ _PIECE_BYTES: Final = 256 * KIB
 _CONTACT_S: Final = 10.0
 _TIMEOUT_S: Final = 24 * 3600.0
 _SETTINGS: Final = (
-    "search_path = public",
+    "search_path = ''",
     "timezone = 'UTC'",
     "intervalstyle = postgres",
     "extra_float_digits = 1",
     "statement_timeout = 0",
     "row_security = off",
 )
-"""Stored defaults must not change the text of the schema, or end the export. Policies must not leave rows out."""
+"""Stored defaults must not change the text of the schema, or end the export. Policies must not leave rows out.
+Without a search path, nobody's functions replace the built-in ones, and all other names are printed with their schema.
+"""
+_NO_PATH: Final = "SET search_path = ''"
+_USUAL_PATH: Final = "SET search_path = public"
+"""For COPY and REFRESH. They have no names to look up, but the bodies of the functions that they call may have."""
 
 _RELATIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
@@ -253,7 +258,8 @@ async def _export(target: str, database: str, path: Path | None, kind: str, form
         if kind == "csv" and path is not None:
             await trio.Path(path).mkdir(parents=True)
             for table in schema.tables:
-                file_name = table.name.replace('"', "").replace("/", "%2F")  # A name must not escape the directory.
+                name = table.name.removeprefix("public.")
+                file_name = name.replace('"', "").replace("/", "%2F")  # A name must not escape the directory.
                 with (path / f"{file_name}.csv").open("xb") as file:
                     await _write_csv(session, table, schema.version, file, progress, formulas)
         else:
@@ -280,7 +286,7 @@ async def _write_sql(session: Session, schema: _Schema, file: BinaryIO, progress
     def write(statements: Iterable[str]) -> None:
         file.writelines(f"{statement};\n".encode() for statement in statements)
 
-    write(["SET search_path = public", *schema.before])
+    write([_NO_PATH, *schema.before, _USUAL_PATH])
     options = _options("")
     for table in schema.tables:
         names = f" ({', '.join(table.columns)})" if table.columns else ""
@@ -298,8 +304,9 @@ async def _write_sql(session: Session, schema: _Schema, file: BinaryIO, progress
             progress.add(len(rows), len(data))
         if size:
             file.write(b"\\.\n")
+    write([_NO_PATH])
     await _write_large_objects(session, schema.version, write)
-    write(schema.after)
+    write([*schema.after, "RESET search_path"])
     if schema.defaults:
         file.write(b"-- The database has these stored defaults. To restore them, remove the dashes.\n")
         write("-- " + re.sub(r"\r|\n", "\n-- ", statement) for statement in schema.defaults)
@@ -425,7 +432,8 @@ async def _read_schema(session: Session) -> _Schema:
     after += _in_order(views, waiting, needed)
     after += [create for oid, create in indexes if oid in materialized]
     refreshes = {oid: f"REFRESH MATERIALIZED VIEW {names[oid]}" if oid in populated else "" for oid in views}
-    after += filter(None, _in_order(views, refreshes, needed))
+    if filling := list(filter(None, _in_order(views, refreshes, needed))):
+        after += (_USUAL_PATH, *filling, _NO_PATH)
     return _Schema(before, tables, [*after, *triggers], defaults, version)
 
 

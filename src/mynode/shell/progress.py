@@ -12,10 +12,11 @@ from mynode.base.errors import MyNodeError
 from mynode.client.client import Client
 from mynode.client.session import Session
 from mynode.session.api import short_id
+from mynode.shell.catalog import EQUALS
 from mynode.shell.printer import Printer
 
 INTERVAL_S: Final = 1.0
-_QUERY: Final = "SELECT phase, done, total FROM pg_catalog.mynode_progress WHERE session = $1"
+_QUERY: Final = f"SELECT phase, done, total FROM pg_catalog.mynode_progress WHERE session {EQUALS} $1"
 
 
 def progress_text(phase: str, done: int, total: int | None) -> str:

@@ -173,8 +173,9 @@ def parse_defaults(
     return ast.AlterDefaults(kind, role, database, name, _parse_values(cursor), False, position)
 
 
-_STATEMENTS: Final = """SELECT pid AS session, usename AS "user", state, clock_timestamp() - query_start AS age,
-    query FROM pg_catalog.pg_stat_activity ORDER BY state LIKE 'idle%', query_start"""
+_STATEMENTS: Final = """SELECT pid AS session, usename AS "user", state,
+    pg_catalog.clock_timestamp() OPERATOR(pg_catalog.-) query_start AS age, query
+    FROM pg_catalog.pg_stat_activity ORDER BY pg_catalog.starts_with(state, 'idle'), query_start"""
 
 
 def parse_show(cursor: Cursor) -> ast.Show | ast.ShowTables | ast.ShowColumns | ast.ShowIndexes | ast.Query:
@@ -198,7 +199,7 @@ def parse_show(cursor: Cursor) -> ast.Show | ast.ShowTables | ast.ShowColumns | 
 def parse_cancel(cursor: Cursor) -> ast.Query:
     """`CANCEL number`: cancels the statement of another session, by its number in SHOW STATEMENTS."""
     cursor.advance()
-    return _query(cursor, f"SELECT pg_cancel_backend({int(cursor.expect(INTEGER).value)}) AS cancelled")
+    return _query(cursor, f"SELECT pg_catalog.pg_cancel_backend({int(cursor.expect(INTEGER).value)}) AS cancelled")
 
 
 def _query(cursor: Cursor, text: str) -> ast.Query:
