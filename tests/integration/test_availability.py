@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
+from contextlib import nullcontext
 from itertools import pairwise
 from random import Random
 
@@ -11,8 +12,9 @@ import trio
 from trio.testing import MockClock
 
 from mynode.base.disk.memory import Operation
-from mynode.base.errors import DiskFullError, MyNodeError
+from mynode.base.errors import DiskFullError, MyNodeError, NoQuorumError
 from mynode.base.ids import NodeId
+from mynode.base.sql_errors import SerializationFailureError
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.verification.simulation.in_process import InProcessCluster
@@ -66,6 +68,27 @@ async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
 async def test_writes_go_on(break_: Break, limit_s: float, autojump_clock: MockClock) -> None:
     silences = [await longest_silence(break_, seed) for seed in SEEDS]
     assert max(silences) < limit_s, silences
+
+
+@pytest.mark.parametrize("is_leader", [True, False])
+@pytest.mark.parametrize("last", ["UPDATE t SET n = n + 1", "DO 'BEGIN UPDATE t SET n = n + 1; END'", "COMMIT"])
+async def test_a_client_without_a_timeout_leaves_a_node_that_is_cut_off(nursery, autojump_clock, is_leader, last):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await cluster.start_all()
+    leader = await cluster.leader()
+    own = leader if is_leader else leader % 3 + 1
+    transports = sorted(cluster.transports(), key=lambda each: each.address != cluster.address(own))
+    async with open_client(transports) as client, client.session() as session:
+        await session.execute("CREATE TABLE t AS SELECT 0 AS n")
+        if last == "COMMIT":
+            await session.begin()
+            await session.execute("UPDATE t SET n = n + 1")
+        await isolate(cluster, own)
+        await client.session(node=1).execute("CREATE TABLE later ()")  # The client knows of more than its node has.
+        is_rolled_back = pytest.raises((SerializationFailureError, NoQuorumError))
+        with trio.fail_after(15), is_rolled_back if last == "COMMIT" else nullcontext():
+            await session.execute(last)
+        assert (await session.execute("TABLE t")).rows == [(0 if last == "COMMIT" else 1,)]
 
 
 async def longest_silence(break_: Break, seed: int) -> float:

@@ -370,6 +370,7 @@ class RaftActor:
         if self._is_time_to_give_up():
             abandoned.extend(id_ for id_ in self._proposers if id_ in self._aged)
             steps.extend(self._give_up_reads())
+            self._unsent.append(RefuseViews(_disk_full() if self._is_disk_full else _rejection(RejectReason.NO_LEADER)))
             self._aged = {*self._proposers, *self._readers}
         return steps
 

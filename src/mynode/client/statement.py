@@ -184,6 +184,7 @@ class Statement:
         self.release()
         self.reply = None
         self._is_question = True
+        self._nodes.failed(node)
         self._retry.failed(error, was_sent=True, is_reply=False, node=node.index)
         return await self.result()
 

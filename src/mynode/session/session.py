@@ -264,7 +264,10 @@ class Session:
                 error = OutcomeUnknownError(message, hint="Check whether it took effect before you run it again.")
             if error.sqlstate == AdvisoryLocksLostError.sqlstate:
                 data.advisory.note_told()
-            yield self._runner.error(request, error, retryable=error.retryable and not was_in_block)
+            may_repeat = (
+                request.is_retry or not was_in_block
+            )  # In a block, only the question about a COMMIT is a retry.
+            yield self._runner.error(request, error, retryable=error.retryable and may_repeat)
 
     def _sets_database(self, request: StatementRequest) -> bool:
         """Such a statement needs no access to the database that the session leaves."""
