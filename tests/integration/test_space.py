@@ -12,6 +12,7 @@ from mynode.backup.extraction import Extraction
 from mynode.base.errors import SnapshotTooOldError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import ActiveTransactionError, UndefinedTableError
+from mynode.client.client import open_client
 from mynode.mvcc.history import oldest_version
 from mynode.mvcc.keyspace import CATALOG, ROWS
 from mynode.relation.catalog import Catalog
@@ -87,6 +88,15 @@ async def test_vacuum_full_shrinks_all_nodes_but_spares_what_a_transaction_needs
         await other.execute("BEGIN")
         with pytest.raises(ActiveTransactionError):
             await other.execute("VACUUM FULL")
+
+
+async def test_vacuum_full_is_for_operators_and_the_owner_of_the_database(autojump_clock):
+    async with opened() as (cluster, client), open_client(cluster.transports()) as own, own.session() as ann:
+        await client.execute("CREATE ROLE ann")
+        await ann.execute("SET ROLE ann")
+        assert [each.severity for each in (await ann.execute("VACUUM FULL")).notices] == ["WARNING"]
+        await client.execute("ALTER DATABASE mynode OWNER TO ann")
+        assert (await ann.execute("VACUUM FULL")).notices == ()
 
 
 async def test_a_backup_has_the_history_but_no_garbage(autojump_clock):

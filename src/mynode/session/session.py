@@ -37,7 +37,7 @@ from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
-from mynode.session.vacuum import checked_vacuum
+from mynode.session.vacuum import SKIPPED, checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 
@@ -325,7 +325,10 @@ class Session:
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         if self.data.block is not None:
             raise ActiveTransactionError("VACUUM FULL cannot run inside a transaction block")
-        self._registry.backends.vacuum((yield from checked_vacuum(self._runner, self._engine, parsed)))
+        if (errand := (yield from checked_vacuum(self._runner, self._engine, parsed))) is None:
+            yield self._runner.done(request, SKIPPED, request.floor)
+            return
+        self._registry.backends.vacuum(errand)
         yield from (self._autocommit.read if parsed.is_read_only else self._autocommit.write)(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:

@@ -2,14 +2,21 @@
 
 from __future__ import annotations
 
+from typing import Final
+
 from mynode.base.pausing import Errand
-from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.roles import OPERATOR, OWNERSHIP
+from mynode.session.api import Completion, Notice
 from mynode.session.effects import Backoff
 from mynode.session.runner import Runner
-from mynode.session.steps import Steps
-from mynode.sql.binding.privileges import require_operator
+from mynode.session.steps import Steps, WriteResult
+from mynode.sql.binding.privileges import current_role, has_privilege, is_member
 from mynode.sql.engine import ParsedStatement, SqlEngine
+
+_NOT_ALLOWED: Final = "skipping VACUUM FULL --- only an operator or the owner of the database can run it"
+SKIPPED: Final = WriteResult(Completion("VACUUM", -1, notices=(Notice(_NOT_ALLOWED, "01000", "WARNING"),)))
+"""As in PostgreSQL, a script goes on."""
 
 
 class Vacuum(Errand):
@@ -22,17 +29,19 @@ class Vacuum(Errand):
     ends_history: bool
 
 
-def checked_vacuum(runner: Runner, engine: SqlEngine, parsed: ParsedStatement) -> Steps[Vacuum]:
-    """The errand of this statement. No view outlives the call, since it would keep the file from shrinking."""
+def checked_vacuum(runner: Runner, engine: SqlEngine, parsed: ParsedStatement) -> Steps[Vacuum | None]:
+    """The errand of this statement; None if the role may not run it.
+
+    No view outlives the call, since it would keep the file from shrinking.
+    """
     vacuum = _check(engine, parsed, (yield from runner.source()))
     yield Backoff(1)  # Whoever drives these steps holds the answer to the last effect, and that was a view.
     return vacuum
 
 
-def _check(engine: SqlEngine, parsed: ParsedStatement, source: Transaction) -> Vacuum:
+def _check(engine: SqlEngine, parsed: ParsedStatement, source: Transaction) -> Vacuum | None:
     engine.describe(parsed, source, ())
-    try:
-        require_operator(engine.catalog(source), "end the history")
-    except InsufficientPrivilegeError:
-        return Vacuum(ends_history=False)
-    return Vacuum(ends_history=True)
+    catalog = engine.catalog(source)
+    role = current_role(catalog)
+    is_operator = is_member(catalog, role, catalog.roles[OPERATOR])
+    return Vacuum(is_operator) if is_operator or has_privilege(catalog, role, catalog.here, OWNERSHIP) else None

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext, suppress
 from dataclasses import replace
 from functools import cache, partial
@@ -14,11 +14,12 @@ from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnErro
 from mynode.mvcc.locks import ACCESS_SHARE, ROW_EXCLUSIVE, Locks, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.acl import allows
 from mynode.relation.catalog import Catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
 from mynode.relation.keys import routine_record_key, row_prefix, table_record_key
-from mynode.relation.names import RelationKey
-from mynode.relation.roles import INSERT
+from mynode.relation.names import RelationKey, schema_of
+from mynode.relation.roles import EVERYBODY, INSERT, USAGE
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
@@ -245,6 +246,7 @@ def plan_statement(
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
     needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
+    _need_schemas_of_types(parsed, tables, searched)
     needs = Needs(tuple(tables.needs.values()))
     writes = bool(tables.locked) or any(map(_calls_sequence, tables.used_views.values()))
     only_explains = isinstance(node, plan.Explain) and not node.options.analyze
@@ -280,6 +282,16 @@ def plan_statement(
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
     )
+
+
+def _need_schemas_of_types(parsed: ParsedStatement, tables: TableNames, searched: Iterable[RelationKey]) -> None:
+    """A type that is written with its schema needs USAGE on that. The search path has only usable schemas."""
+    schemas = tables.catalog.schemas
+    found = filter(None, map(schemas.get, set(map(schema_of, searched))))
+    if not parsed.is_bound and not all(allows(each, {EVERYBODY}, USAGE, may_pass_on=False) for each in found):
+        for node in ast.walk(parsed.ast):
+            if isinstance(node, ast.TypeName) and node.schema is not None and node.schema in schemas:
+                tables.need(USAGE, schemas[node.schema])
 
 
 def _defines(parsed: ParsedStatement) -> bool:

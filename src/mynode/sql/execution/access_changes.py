@@ -19,7 +19,17 @@ from mynode.relation.acl import Acl, Grants, for_new_owner, roles_in, without_ro
 from mynode.relation.catalog import mark_access_changed, put_additions, put_object
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.names import name_of
-from mynode.relation.roles import CREATE, OF_KINDS, OWNERSHIP, SUPERUSER, SUPERUSER_ID, USAGE, DefaultGrants, Role
+from mynode.relation.roles import (
+    CREATE,
+    EXECUTE,
+    OF_KINDS,
+    OWNERSHIP,
+    SUPERUSER,
+    SUPERUSER_ID,
+    USAGE,
+    DefaultGrants,
+    Role,
+)
 from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
 from mynode.sql.binding.late import large_objects, routines
@@ -124,6 +134,8 @@ class _AccessChange:
         granting = Granting(statement, self._catalog)
         self._refuse_system_objects(statement.objects)
         objects = list(self._objects(statement.objects, gives=not statement.revokes))
+        if not objects and kind in ("FUNCTION", "PROCEDURE", "ROUTINE"):  # Built-in ones have no list to change.
+            granting.letters(kind.lower(), EXECUTE)
         for name in statement.objects.names or () if kind == "LARGE OBJECT" else ():
             large_objects.change_grants(self._context, name.name, granting)
         for on in objects:

@@ -22,13 +22,13 @@ from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import index_expressions
-from mynode.relation.definitions import is_bound, uses_in
+from mynode.relation.definitions import is_bound
 from mynode.relation.keys import ABOVE, table_record_key
 from mynode.relation.names import RelationKey
 from mynode.relation.records import decode_record
 from mynode.relation.rows import values_at
 from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partition, Partitioning, Table
-from mynode.sql.binding.bound_trees import loaded, written_text
+from mynode.sql.binding.bound_trees import loaded, without_names, written_text
 from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.late import collations
@@ -311,11 +311,10 @@ def key_index(table: Table, keys: Sequence[str]) -> Index:
     """An index with the columns of a partition key."""
 
     def column(text: str) -> KeyColumn:
-        tree = (
-            None
-            if any(use.oid for use in uses_in(text)) or (is_bound(text) and written_text(text))
-            else loaded(text, table)
+        is_expression = is_bound(text) and (
+            written_text(text) is not None or not isinstance(without_names(text), ast.ColumnReference)
         )
+        tree = None if is_expression else loaded(text, table)
         ordinal = table.ordinal_of(tree.column) if isinstance(tree, ast.ColumnReference) else None
         return KeyColumn(EXPRESSION, expression=text) if ordinal is None else KeyColumn(ordinal)
 

@@ -22,7 +22,7 @@ from mynode.base.limits import MAX_NOTICE_CHARS
 from mynode.base.sql_errors import ObjectInUseError, StatementTooComplexError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import USAGE
+from mynode.relation.roles import EXECUTE, USAGE
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -142,6 +142,9 @@ def with_routines(
 ) -> Callable[[Execute], Execute]:
     """The wrapper for a statement that calls functions or fires triggers."""
     need_schemas(tree, calls, tables)
+    for routine, _ in () if isinstance(node, plan.SchemaPlan) else calls:
+        if routine.aggregation is not None:  # It has a result even if it never gets a row.
+            tables.need(EXECUTE, routine)
     calls_writers = any(routine.volatility == "v" for routine, _ in calls)
     is_query = isinstance(node, plan.Select)
     calls_readers = any(routine.volatility == "s" for routine, _ in calls)
