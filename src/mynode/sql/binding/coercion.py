@@ -196,7 +196,7 @@ def as_column(expression: Expression) -> ColumnValue | None:
         case ColumnValue():
             return expression
         case Call(cast, (ColumnValue(column) as value,)) if column.origin != NO_ORIGIN and cast.result is column.type:
-            own = column.declared and restricting_function(column.declared.plain, explicit=True)
+            own = column.declared and restricting_function(collated(column.declared.plain, None), explicit=True)
             return value if cast is own else None
     return None
 

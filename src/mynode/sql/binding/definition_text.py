@@ -128,9 +128,17 @@ def expression_text(
         return f"({written})"
     with binding(text, in_utc=in_utc), taking_notes() as notes:
         bind(tree := loaded(text, table))
+    collate = ""
+    if as_key and isinstance(tree, ast.Collate):
+        collate, tree = f" COLLATE {_collation_text(tree.collation)}", tree.operand
     printed = laid_out(ExpressionPrinter(notes, pretty=pretty, of_domain=of_domain).piece(tree).text)
     is_call = isinstance(tree, ast.FunctionCall) and not printed.startswith("(")
-    return f"({printed})" if as_key and not is_call else printed
+    is_column = collate and isinstance(tree, ast.ColumnReference)
+    return (f"({printed})" if as_key and not (is_call or is_column) else printed) + collate
+
+
+def _collation_text(name: ast.CollationName) -> str:
+    return quote_identifier(name.name) if name.is_fixed else collations.shown_name(collations.find_collation(name))
 
 
 def laid_out(text: str) -> str:
@@ -254,11 +262,7 @@ class ExpressionPrinter:
             case ast.Cast():
                 return self._cast(node)
             case ast.Collate(operand, name):
-                shown = (
-                    quote_identifier(name.name)
-                    if name.is_fixed
-                    else collations.shown_name(collations.find_collation(name))
-                )
+                shown = _collation_text(name)
                 return self._enclosed(f"{self._inner(self.piece(operand))} COLLATE {shown}", Shape.OPERATOR)
             case ast.FunctionCall():
                 return Piece(self.call(node))

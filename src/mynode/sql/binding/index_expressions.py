@@ -54,14 +54,15 @@ def bound_index(table: Table, index: Index, columns: Sequence[PlanColumn]) -> Bo
 
 
 def _has_order(index: Index, ordinal: int) -> bool:
+    """A partition key, which has no name, gets its order from `partitions.tree.Node.sort_functions`."""
     operator_class = index.classes[ordinal] if index.classes else None
-    return index.method == "btree" and not (operator_class or "").endswith("_pattern_ops")
+    return bool(index.name) and index.method == "btree" and not (operator_class or "").endswith("_pattern_ops")
 
 
 def _key(table: Table, columns: Sequence[PlanColumn], has_order: bool, tree: ast.Expression) -> Expression:
-    """Texts are in the order of code points, which serves `=` and LIKE, unless the key itself names a collation."""
+    """Texts are in the order of code points, which serves `=` and LIKE, unless they have a collation of their own."""
     value = bind_index_expression(tree, table, columns)
-    return in_order(value) if has_order and isinstance(tree, ast.Collate) else value
+    return in_order(value) if has_order and whole_type(value).collation is not None else value
 
 
 def shown_expression(table: Table, text: str, *, pretty: bool = False, as_key: bool = False) -> str:

@@ -168,6 +168,8 @@ def declared(value: Expression, whole: SqlType) -> Expression:
             return replace(value, column=replace(column, declared=whole))
         case Constant() | ParameterValue():
             return replace(value, declared=whole)
+        case Call(function, entries) if function.name == ROW:
+            return Call(function, entries, whole)
     is_the_same = collated(whole, None) == collated(whole_type(value), None)
     return Call(_unchanged(value.type, COLLATE if is_the_same else f"{CAST_SYMBOL}{value.type}"), (value,), whole)
 

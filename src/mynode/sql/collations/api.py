@@ -14,6 +14,7 @@ from mynode.sql.collations.keys import plain as plain
 from mynode.sql.collations.keys import plain_rows as plain_rows
 from mynode.sql.collations.keys import settled as settled
 from mynode.sql.collations.objects import all_collations as all_collations
+from mynode.sql.collations.objects import as_column_type as as_column_type
 from mynode.sql.collations.objects import collated_as as collated_as
 from mynode.sql.collations.objects import find_collation as find_collation
 from mynode.sql.collations.objects import named as named

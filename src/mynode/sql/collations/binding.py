@@ -15,7 +15,7 @@ from mynode.sql.binding.derivation import CONFLICT, as_implicit_type, implicit, 
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.whole_types import collation_of, declared, whole_type
 from mynode.sql.collations import letters, orders
-from mynode.sql.collations.keys import agreed, is_text, keyed_type, plain, settled, with_keys
+from mynode.sql.collations.keys import agreed, as_char, is_text, keyed_type, plain, settled, with_keys
 from mynode.sql.collations.objects import current, named, shown_name, with_oid
 from mynode.sql.collations.orders import decided
 from mynode.sql.functions.function import Function
@@ -23,7 +23,7 @@ from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
-from mynode.values.types import ANY, TEXT, UNKNOWN, Collating, SqlType, collated, is_collatable, uncollated
+from mynode.values.types import ANY, BPCHAR, TEXT, UNKNOWN, Collating, SqlType, collated, is_collatable, uncollated
 
 _EQUALITIES: Final = {"=": "=", "<>": "<>", "texteq": "=", "textne": "<>"}
 _OF_ELEMENTS: Final = frozenset(
@@ -83,6 +83,9 @@ def operands_of(name: str, operands: Sequence[Expression], position: int) -> Seq
     if collation is None or not (is_equality or name in orders.COMPARISONS):
         return list(map(plain, operands))
     rules = decided(collation, position).rules
+    if any(each.type is BPCHAR for each in operands):  # A VARCHAR is compared with it as a CHAR, unlike a TEXT.
+        exact = [plain(each, is_exact=True) for each in operands]
+        return exact if collation.is_deterministic else agreed(list(map(as_char, exact)))
     stored = {each.type.collation for each in operands} - {None}
     if len(stored) == 1 and (own := stored.pop()) and own.oid == collation.oid and (is_equality or own.rules == rules):
         return [with_keys(each, own) for each in operands]  # The indexes of its columns have these keys.

@@ -15,6 +15,7 @@ from mynode.sql.plan.expressions import Call, Expression
 from mynode.values.arrays import change_elements
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
+    BPCHAR,
     TEXT,
     TEXT_ARRAY,
     TEXTS,
@@ -57,12 +58,18 @@ def with_keys(value: Expression, collation: Collating) -> Expression:
     return declared(value, whole) if whole.base is value.type else _cast(value, whole)
 
 
-def plain(value: Expression) -> Expression:
-    """The value without keys."""
+def plain(value: Expression, *, is_exact: bool = False) -> Expression:
+    """The value without keys. A VARCHAR becomes a TEXT, as most operations need it, unless `is_exact`."""
     if not value.type.is_keyed:
         return value
-    collation = whole_type(value).collation
-    return _cast(value, collated(uncollated(value.type), collation and current(collation)))
+    whole = whole_type(value)
+    type_ = uncollated(whole if is_exact else value.type)
+    return _cast(value, collated(type_, whole.collation and current(whole.collation)))
+
+
+def as_char(value: Expression) -> Expression:
+    """A VARCHAR as a `bpchar`, whose last spaces do not count. Other values stay as they are."""
+    return _cast(value, collated(BPCHAR, whole_type(value).collation)) if value.type is VARCHAR else value
 
 
 def settled(value: Expression) -> Expression:
@@ -75,7 +82,7 @@ def agreed(operands: Sequence[Expression]) -> Sequence[Expression]:
     """All keyed by the collation of their operation if that is nondeterministic, and otherwise all plain."""
     collation = collation_of(operands)
     if collation is None or collation.is_deterministic:
-        return list(map(plain, operands))
+        return [plain(each, is_exact=True) for each in operands]
     return [with_keys(each, collation) for each in operands]
 
 

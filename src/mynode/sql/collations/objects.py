@@ -131,16 +131,21 @@ def shown_name(collation: Collation) -> str:
     return name if found and found.id == collation.id else f"{quote_identifier(collation.schema)}.{name}"
 
 
+def as_column_type(whole: SqlType) -> SqlType:
+    """The type in a table: keyed if it is a TEXT or VARCHAR with an order, so that its indexes have this order."""
+    own = whole.collation
+    return keyed(uncollated(whole), own) if own and own.has_order and whole.base in (TEXT, VARCHAR) else whole
+
+
 def collated_as(type_: SqlType, name: ast.CollationName) -> SqlType:
-    """The type with the named collation; keyed, so that its indexes have its order. Raises `SqlError`."""
+    """The type with the named collation. Raises an `SqlError` if it cannot have one."""
     if not is_collatable(type_):
         raise DatatypeMismatchError(f"collations are not supported by type {type_}", position=name.position)
     collation, plain = named(name), uncollated(type_)
     if name.keyed_by is not None:
         return keyed(plain, Collating(collation.oid, name.keyed_by))
-    is_sorted = collation.has_order and collation.oid != DEFAULT_COLLATION.oid and plain.base in (TEXT, VARCHAR)
-    if collation.is_deterministic and not is_sorted:
-        return collated(plain, implicit(collation))
+    if collation.is_deterministic:
+        return as_column_type(collated(plain, implicit(collation)))
     if plain.base not in (TEXT, VARCHAR, TEXT_ARRAY):
         raise FeatureNotSupportedError(
             f"nondeterministic collations are not supported for type {type_}",

@@ -18,13 +18,12 @@ from itertools import islice
 from typing import Final
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.binding.collating import SORT_KEY, without_variant
+from mynode.sql.binding.collating import changes_keys, without_variant
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.functions.row_locks import IS_FREE
 from mynode.sql.optimizer.costs import routine_calls
-from mynode.sql.optimizer.implied_conditions import compared, is_plain, is_widening
+from mynode.sql.optimizer.implied_conditions import compared, is_like, is_plain, is_widening
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -80,7 +79,7 @@ def _goes_before_routines(part: Expression) -> bool:
 def _is_like_parameter(test: Expression) -> bool:
     match test:
         case Call(function, (ColumnValue(), ParameterValue()) | (ColumnValue(), ParameterValue(), Constant())):
-            return function in PATTERNS
+            return is_like(function)
     return False
 
 
@@ -111,7 +110,7 @@ def _is_trivial(call: Call) -> bool:
         return False
     if (function.is_operator and function.name in COMPARISONS) or function.inline == "{0}" or is_widening(call):
         return True
-    if function.name == SORT_KEY:
+    if changes_keys(call):
         return True
     types = {call.type.category, *(each.type.category for each in call.arguments)}
     is_rounded = function.name == f"{CAST_SYMBOL}{FLOAT}" and types == {Category.NUMBER}

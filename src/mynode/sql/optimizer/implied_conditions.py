@@ -18,9 +18,10 @@ from collections.abc import Iterator, Set
 from typing import TypeGuard
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.binding.collating import SORT_KEY
+from mynode.sql.binding.collating import changes_keys, without_variant
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Function
 from mynode.sql.functions.patterns import PATTERNS, cannot_fail
 from mynode.sql.optimizer.or_to_in import with_in_lists
 from mynode.sql.plan.expressions import (
@@ -64,11 +65,22 @@ def is_plain(condition: Expression) -> bool:
     return all(map(_is_harmless, compared(condition)))
 
 
+def is_like(function: Function) -> bool:
+    """Whether it is LIKE or ILIKE, for any collation."""
+    return function in PATTERNS or (
+        function.name != (own := without_variant(function.name)) and own in ("ilike", "~~*", "!~~*")
+    )
+
+
+def _is_column(text: Expression) -> bool:
+    return isinstance(text.arguments[0] if isinstance(text, Call) and changes_keys(text) else text, ColumnValue)
+
+
 def _is_harmless(part: Expression) -> bool:
     match part:
-        case Call(function, (ColumnValue(), Constant(str(pattern)), *escape)) if function in PATTERNS:
+        case Call(function, (text, Constant(str(pattern)), *escape)) if is_like(function) and _is_column(text):
             return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
-    if is_widening(part) or (isinstance(part, Call) and part.function.name == SORT_KEY):
+    if is_widening(part) or (isinstance(part, Call) and changes_keys(part)):
         return _is_harmless(part.arguments[0])
     return isinstance(part, (ColumnValue, Constant, ParameterValue, OuterValue))
 

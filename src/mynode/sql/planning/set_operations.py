@@ -13,9 +13,10 @@ from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.binding.whole_types import shared
+from mynode.sql.binding.whole_types import shared, whole_type
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.syntax import ast
+from mynode.values.types import SqlType, collated, uncollated
 
 
 def set_operation(
@@ -30,11 +31,14 @@ def set_operation(
     """
     word, position = operation.operator.value, operation.position
     not_combined = [sides[0]]
-    types = [value.type for value in column_values(sides[0], parameters)]
+    types = [_plain_type(whole_type(value)).base for value in column_values(sides[0], parameters)]
 
     def operated() -> plan.QueryNode:
         calls = TypedCalls(parameters)
-        wholes = [shared((side.columns[at].whole_type for side in not_combined), each) for at, each in enumerate(types)]
+        wholes = [
+            shared((_plain_type(side.columns[at].whole_type) for side in not_combined), each)
+            for at, each in enumerate(types)
+        ]
         is_compared = operation.distinct or operation.operator is not ast.SetOperator.UNION
         wholes = [collations.of_combined(each, is_compared, position) if each.collation else each for each in wholes]
         typed = [
@@ -47,12 +51,19 @@ def set_operation(
         if len(given) != len(types):
             raise SqlSyntaxError(f"each {word} query must have the same number of columns", position=operand.position)
         pairs = zip(types, given, strict=True)
-        common = [common_type((type_, value.type), word, operand.position) for type_, value in pairs]
+        common = [
+            common_type((type_, _plain_type(whole_type(value)).base), word, operand.position) for type_, value in pairs
+        ]
         if len(not_combined) > 1 and common != types:
             not_combined = [operated()]
         types = common
         not_combined.append(side)
     return operated()
+
+
+def _plain_type(whole: SqlType) -> SqlType:
+    """Keys do not decide the common type; the common collation decides whether it needs them."""
+    return collated(uncollated(whole), whole.collation) if whole.is_keyed else whole
 
 
 def _operated(operation: ast.SetOperation, sides: Sequence[plan.QueryNode], ids: ColumnIds) -> plan.QueryNode:

@@ -36,7 +36,7 @@ from mynode.relation.schema import NO_ID, UserType
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
-from mynode.sql.binding.collating import unkeyed
+from mynode.sql.binding.collating import as_argument, unkeyed
 from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
@@ -159,13 +159,15 @@ class Choice(Frozen):
 
 def argument_types(arguments: Iterable[Expression]) -> list[SqlType]:
     """The types by which arguments choose a routine."""
-    return [each.type if by_older_rules() else whole_type(each).identity for each in map(unkeyed, arguments)]
+    return [each.type if by_older_rules() else whole_type(each).identity for each in map(as_argument, arguments)]
 
 
 def bound_arguments(node: ast.FunctionCall, binder: Binder, catalog: Catalog, kind: str) -> list[Expression]:
     """The arguments of a call, with the types that they have in PostgreSQL if a routine takes these."""
     arguments = [
-        Constant(None, UNKNOWN) if kind == "procedure" and binder.is_for_output(each) else unkeyed(binder.bind(each))
+        Constant(None, UNKNOWN)
+        if kind == "procedure" and binder.is_for_output(each)
+        else as_argument(binder.bind(each))
         for each in node.arguments
     ]
     if (typed := list(map(_as_in_postgresql, arguments, node.arguments))) != arguments:

@@ -27,9 +27,12 @@ from mynode.sql.binding.late import (
     routines,
 )
 from mynode.sql.binding.names import TableNames, shown
+from mynode.sql.binding.open_types import with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.catalog import show
+from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.planning import with_changes
 from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
@@ -228,6 +231,9 @@ class Planner:
         rows = self._queries().query(statement.query)
         table = new_tables.table_of_query(statement, schema, rows)
         table = replace(table, on_commit=statement.on_commit)
+        if any(column.type.is_keyed for column in table.columns):
+            values, types = list(map(ColumnValue, rows.columns)), [column.type for column in table.columns]
+            rows = with_types(rows, values, types, TypedCalls(ParameterTypes({})), self.ids, 0)
         return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
 
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:

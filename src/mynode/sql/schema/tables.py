@@ -21,15 +21,16 @@ from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, n
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.collating import stored_type
+from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
-from mynode.sql.plan.expressions import columns_in
+from mynode.sql.plan.expressions import PlanColumn, columns_in
 from mynode.sql.schema import generated
 from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, is_stored
+from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, SqlType, is_stored
 
 _SERIAL: Final = {
     **dict.fromkeys(("smallserial", "serial2"), SMALLINT),
@@ -84,10 +85,15 @@ def table_of_query(statement: ast.CreateTableAs, schema: str, query: plan.QueryN
                 f'column "{name}" has pseudo-type {column.type}', position=statement.query.position
             )
     new_columns = tuple(
-        Column(name, stored_type(column, name), False, slot, domain=domain_of(column.whole_type))
+        Column(name, _type_for(column, name), False, slot, domain=domain_of(column.whole_type))
         for slot, (name, column) in enumerate(zip(names, columns, strict=True))
     )
     return new_table(statement.table.name, new_columns, None, schema)
+
+
+def _type_for(column: PlanColumn, name: str) -> SqlType:
+    type_ = stored_type(column, name)
+    return type_ if type_.collation is None or column.whole_type.domain else collations.as_column_type(type_)
 
 
 def _checks(statement: ast.CreateTable, table: Table, ids: ColumnIds) -> tuple[Check, ...]:
