@@ -32,7 +32,8 @@ async def drive[T](
         except StopIteration as stop:
             result: T = stop.value
             return result
-        answer, error = None, None
+        finally:  # An error that comes back has this frame in its traceback, and the cycle would keep a view.
+            answer, error = None, None
         try:
             answer = await perform(effect)
         except MyNodeError as failure:
