@@ -25,6 +25,7 @@ from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.auxiliary.timekeeper import TimekeeperActor
 from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.auxiliary.upgrader import UpgraderActor
+from mynode.actors.auxiliary.witness import WitnessActor
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.clear_gate import ClearGate
@@ -45,6 +46,7 @@ from mynode.actors.plumbing.ports import (
     PeerMessage,
     Refuse,
     SentMessages,
+    Testimony,
     TraceRequest,
     TraceResponse,
 )
@@ -155,7 +157,7 @@ class Node:
         work_bytes: `work_mem`, for sessions that have not set it.
 
     Attributes:
-        displaced: set when a member knows this node with another data directory, so that the node must stop.
+        displaced: set when a member knows this node with another data directory or a longer log, so that it must stop.
     """
 
     def __init__(
@@ -209,7 +211,14 @@ class Node:
         self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
         self.raft = self._make_raft(files, checkpoint_entries)
         self._timekeeper = TimekeeperActor(
-            self.clock, links=self._links, membership=lambda: self.raft.membership, health=self.health
+            self.clock,
+            links=self._links,
+            membership=lambda: self.raft.membership,
+            health=self.health,
+            more=self._testimony,
+        )
+        self._witness = WitnessActor(
+            files.disk, status=self.raft.status, displaced=self.displaced, run_blocking=surroundings.run_blocking
         )
         self._engine = SqlEngine()
         self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy, self._checkpointer.drop_cache)
@@ -228,6 +237,9 @@ class Node:
         self.front = self._make_front()
         self.upgrader = self._make_upgrader()
         self.registry.backends.older_members = self.upgrader.older_members
+
+    def _testimony(self, peer: NodeId) -> tuple[PeerMessage, ...]:
+        return (self._witness.testimony(peer),) if self.upgrader.is_current(peer) else ()
 
     def _make_front(self) -> RpcFrontActor:
         front, access, random = self._front_inbox, self._access, self._surroundings.random
@@ -271,6 +283,7 @@ class Node:
             raft=self._raft_inbox,
             checkpointer=self._pages_inbox,
             membership=lambda: self.raft.membership,
+            is_current=lambda peer: self.upgrader.is_current(peer),  # noqa: PLW0108 - it is made later
             leader=lambda: None if (known := self.raft.leader.value) is None else known.leader,
             run_blocking=self._surroundings.run_blocking,
         )
@@ -504,6 +517,7 @@ class Node:
             nursery.start_soon(self._state_machine.run)
             nursery.start_soon(self._checkpointer.run)
             nursery.start_soon(self.space.run)
+            nursery.start_soon(self._witness.run)
             nursery.start_soon(self.raft.run)
             nursery.start_soon(self.locks.run)
             nursery.start_soon(self._batcher.run)
@@ -565,11 +579,13 @@ class Node:
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
                     self.space.heard(sender)
+                case Testimony():
+                    self._witness.heard(sender, message)
                 case Room():
                     self.space.heard(sender, message)
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
-        if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES:
+        if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES and not self.displaced.is_set():
             self._raft_inbox.post(FromPeer(sender, tuple(for_raft), refuse))
 
     def greet(self, sender: NodeId, address: Address | None, hello: Hello) -> None:

@@ -63,8 +63,8 @@ async def run_until_cancelled(node: Node, *services: Callable[[], Awaitable[None
         watcher.cancel_scope.cancel()
     if node.displaced.is_set():
         raise WrongIncarnationError(
-            "the cluster knows this node with another data directory, which was replaced or emptied; with this one it "
-            "could vote twice",
+            "the cluster knows this node with another data directory, which was replaced or emptied; with this one, "
+            "which may be an old copy, it could vote twice or lose acknowledged writes",
             hint=f"Restore the right directory. If it is lost, run `mynode members remove {node.node_id}` and add a "
             "new node with an empty directory and a new id.",
         )

@@ -6,6 +6,7 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 |-----|----------------------------|---------------------------------------------------------------------------|
 | 68  | ClockReading               | time_ms                                                                   |
 | 69  | Room                       | now, soon, reserve, is_full, is_left_behind; see `actors.plumbing.room`   |
+| 70  | Testimony                  | stored, seen                                                              |
 | 73  | TraceRequest               | proposals: array of bin                                                   |
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
@@ -28,6 +29,7 @@ from mynode.actors.plumbing.errand_messages import ErrandMessage
 from mynode.actors.plumbing.ports import (
     ClockReading,
     PeerMessage,
+    Testimony,
     TraceMessage,
     TraceRequest,
     TraceResponse,
@@ -51,6 +53,8 @@ _SINGLE_ITEMS: Final = frozenset(get_args(Message)) - {ForwardProposals}
 _POINTS: Final = frozenset(Point)
 _INT_MAX: Final = 2**63 - 1
 
+_STRUCT_TAGS: Final = Room.__struct_config__.tag, Testimony.__struct_config__.tag
+_StructMessage: TypeAlias = ErrandMessage | Room | Testimony
 _OtherMessage: TypeAlias = LockMessage | BatchMessage | TraceMessage | ClockReading
 
 
@@ -61,7 +65,7 @@ def encode_peer_messages(messages: Iterable[PeerMessage]) -> list[bytes]:
     for message in messages:
         if isinstance(message, Message):
             for_raft += encode_message(message)
-        elif isinstance(message, (ErrandMessage, Room)):
+        elif isinstance(message, _StructMessage):
             others.append(msgspec.msgpack.encode(message))
         else:
             others.append(_encode(message))
@@ -96,14 +100,14 @@ def decode_peer_messages(batch: bytes) -> tuple[PeerMessage, ...]:
 
 def _decode(item: object) -> PeerMessage:
     if type(item) is tuple and item and type(item[0]) is int and item[0] >= _FIRST_TAG:
-        is_struct = item[0] >= errand_messages.FIRST_TAG or item[0] == Room.__struct_config__.tag
+        is_struct = item[0] >= errand_messages.FIRST_TAG or item[0] in _STRUCT_TAGS
         return _struct_message(item) if is_struct else _other_message(item)
     return decode_message(item)
 
 
-def _struct_message(item: tuple[object, ...]) -> ErrandMessage | Room:
+def _struct_message(item: tuple[object, ...]) -> _StructMessage:
     try:
-        message: ErrandMessage | Room = msgspec.convert(item, ErrandMessage | Room, builtin_types=(bytes,))
+        message: _StructMessage = msgspec.convert(item, _StructMessage, builtin_types=(bytes,))
     except msgspec.ValidationError as error:
         raise ProtocolViolationError(f"a message with tag {item[0]} is malformed or unknown") from error
     return message

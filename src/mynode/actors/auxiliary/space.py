@@ -39,7 +39,6 @@ from mynode.base.errors import CorruptionError, ReserveError, ScatteredWritesErr
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import COLLECT_STEP_LEAVES, KIB, MAX_RESERVE_BYTES, MIB, MIN_LOG_MARGIN_BYTES
 from mynode.machine.demands import MOST_COPIED_BYTES, Demand, Purpose, copied_bytes, unfolded_bytes
-from mynode.mvcc.cluster_version import cluster_version
 from mynode.raft.membership import Membership
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES
@@ -75,6 +74,7 @@ class SpaceActor:
 
     Args:
         log_bytes: returns the size of the raft log.
+        is_current: returns whether a peer can read a `Room`.
 
     Attributes:
         engine: the checkpointer sets it when a snapshot replaces it.
@@ -95,6 +95,7 @@ class SpaceActor:
         raft: Inbox[RaftMessage],
         checkpointer: Inbox[PagesMessage],
         membership: Callable[[], Membership],
+        is_current: Callable[[NodeId], bool],
         leader: Callable[[], NodeId | None],
         run_blocking: RunBlocking,
     ) -> None:
@@ -107,6 +108,7 @@ class SpaceActor:
         self._raft = raft
         self._checkpointer = checkpointer
         self._membership = membership
+        self._is_current = is_current
         self._leader = leader
         self._run_blocking = run_blocking
         self.log_is_stuck = self.checkpoint_is_stuck = self.is_tight = False
@@ -209,9 +211,9 @@ class SpaceActor:
             room = self.measure()
             step_bytes = max(room.reserve // 32, min((room.now - room.reserve) // 16, _BALLAST_BYTES // 2))
             self._look_at_bytes = self.engine.dirtied_bytes + step_bytes
-            if (self.is_tight or has_told) and cluster_version(self._newest.value) >= 4:
+            if self.is_tight or has_told:
                 has_told = self.is_tight
-                for peer in self._membership().members.keys() - {self._node_id}:
+                for peer in filter(self._is_current, self._membership().members.keys() - {self._node_id}):
                     self._links.post(peer, (room if self.is_tight else AMPLE,))
             if self._wants_checkpoint and not len(self._checkpointer):
                 self._checkpointer.post(LookAtPages())

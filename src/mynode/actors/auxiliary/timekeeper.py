@@ -7,7 +7,7 @@ from typing import Final
 
 from mynode.actors.plumbing.health import Health, Trouble
 from mynode.actors.plumbing.links import PeerLinks
-from mynode.actors.plumbing.ports import ClockReading
+from mynode.actors.plumbing.ports import ClockReading, PeerMessage
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.ids import NodeId
 from mynode.raft.membership import Membership
@@ -21,15 +21,23 @@ class TimekeeperActor:
 
     Args:
         membership: returns the configuration in use.
+        more: returns other messages for a peer, which go with each reading.
     """
 
     def __init__(
-        self, clock: ClusterClock, *, links: PeerLinks, membership: Callable[[], Membership], health: Health
+        self,
+        clock: ClusterClock,
+        *,
+        links: PeerLinks,
+        membership: Callable[[], Membership],
+        health: Health,
+        more: Callable[[NodeId], tuple[PeerMessage, ...]],
     ) -> None:
         self._clock = clock
         self._links = links
         self._membership = membership
         self._health = health
+        self._more = more
 
     async def run(self, sleep: Callable[[float], Awaitable[None]], is_idle: Callable[[], bool]) -> None:
         """Send this node's time to all members once a second, or less often when idle. `sleep` uses its clock."""
@@ -47,7 +55,7 @@ class TimekeeperActor:
         This is the first message to a peer that has just connected: if this node's vote makes it the leader, its first
         entry must already have the right time.
         """
-        self._links.post(peer, (ClockReading(self._clock.shown_ms()),))
+        self._links.post(peer, (ClockReading(self._clock.shown_ms()), *self._more(peer)))
 
     def heard(self, peer: NodeId, reading: ClockReading) -> None:
         """A peer has sent its time."""

@@ -84,6 +84,10 @@ class UpgraderActor:
         self._failures: dict[tuple[str, Task], str] = {}
         """By database and task, why an object cannot be converted. This node does not try these again."""
 
+    def is_current(self, peer: NodeId) -> bool:
+        """Whether the peer has said that it reads `FORMAT`. Before it applies an entry, a node cannot know more."""
+        return self._formats.get(peer, 0) >= FORMAT
+
     def admit(self, peer: NodeId, format_: int, rules: Mapping[str, str] | None) -> None:
         """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
         is_news, self._formats[peer] = self._formats.get(peer) != format_, format_

@@ -9,7 +9,9 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from typing import Protocol, TypeAlias
+from typing import Annotated, Protocol, TypeAlias
+
+from msgspec import Meta
 
 from mynode.actors.plumbing.errand_messages import ErrandMessage
 from mynode.actors.plumbing.room import Room
@@ -248,6 +250,16 @@ class ClockReading(Frozen):
     time_ms: int
 
 
+class Testimony(Frozen, tag=70):
+    """How many committed entries the sender has stored, and the most that the receiver has ever told it of.
+
+    New in format 4; see `actors.auxiliary.witness`.
+    """
+
+    stored: Annotated[int, Meta(ge=0, le=2**63 - 1)]
+    seen: Annotated[int, Meta(ge=0, le=2**63 - 1)]
+
+
 class TraceRequest(Frozen):
     """Asks what the receiver has noted about these traced proposals; see `actors.auxiliary.tracer`."""
 
@@ -262,7 +274,9 @@ class TraceResponse(Frozen):
 
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
-PeerMessage: TypeAlias = Message | LockMessage | BatchMessage | TraceMessage | ClockReading | Room | ErrandMessage
+PeerMessage: TypeAlias = (
+    Message | LockMessage | BatchMessage | TraceMessage | ClockReading | Room | Testimony | ErrandMessage
+)
 """All messages between nodes: Raft, locks, batches, traces, the cluster clock, disk space and errands."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
