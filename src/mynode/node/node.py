@@ -238,8 +238,11 @@ class Node:
         self.upgrader = self._make_upgrader()
         self.registry.backends.older_members = self.upgrader.older_members
 
+    def _is_current(self, peer: NodeId) -> bool:
+        return self.upgrader.is_current(peer)
+
     def _testimony(self, peer: NodeId) -> tuple[PeerMessage, ...]:
-        return (self._witness.testimony(peer),) if self.upgrader.is_current(peer) else ()
+        return (self._witness.testimony(peer),) if self._is_current(peer) else ()
 
     def _make_front(self) -> RpcFrontActor:
         front, access, random = self._front_inbox, self._access, self._surroundings.random
@@ -283,7 +286,7 @@ class Node:
             raft=self._raft_inbox,
             checkpointer=self._pages_inbox,
             membership=lambda: self.raft.membership,
-            is_current=lambda peer: self.upgrader.is_current(peer),  # noqa: PLW0108 - it is made later
+            is_current=self._is_current,
             leader=lambda: None if (known := self.raft.leader.value) is None else known.leader,
             run_blocking=self._surroundings.run_blocking,
         )
