@@ -129,6 +129,14 @@ async def test_a_write_also_waits_for_rows_that_it_does_not_write(nursery, autoj
         assert await a("SELECT what FROM log") == ["2"]
 
 
+@pytest.mark.parametrize("level", LEVELS)
+async def test_lock_table_with_nowait_does_not_wait_as_a_reader(nursery, autojump_clock, level):
+    async with users(nursery, *TABLES, level=level) as (_, (a, b, _)):
+        await a("BEGIN", "LOCK t")
+        for tables in ("t", "t IN ACCESS SHARE MODE", "child, t IN SHARE MODE"):
+            assert await b("ROLLBACK", "BEGIN", f"LOCK {tables} NOWAIT", within_s=1) == "55P03"
+
+
 async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_clock, monkeypatch):
     monkeypatch.setattr("mynode.mvcc.locks.MAX_ROW_LOCKS", 2)
     skipping = "INSERT INTO t (id) VALUES (9), (8), (2), (1) ON CONFLICT DO NOTHING RETURNING id"

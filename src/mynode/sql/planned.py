@@ -275,7 +275,7 @@ def plan_statement(
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,
-        uses=_uses(tables, may_insert=not only_explains and not isinstance(node, plan.SchemaPlan)),
+        uses=_uses(node, tables, only_explains=only_explains),
         reliance=reliance_of(text, parsed.ast, tables, searched, uses_routines=uses_routines),
         column_types=tuple(map(_in_routines, wholes)),
         as_values=_for_columns(wholes, lambda whole: for_parts(whole, reader)),
@@ -302,8 +302,11 @@ def _defines(parsed: ParsedStatement) -> bool:
     return not isinstance(tree, ast.RoutineStatement) or first_words(tree.text) != "DO"
 
 
-def _uses(tables: TableNames, *, may_insert: bool) -> frozenset[tuple[bytes, Modes]]:
+def _uses(node: plan.Plan, tables: TableNames, *, only_explains: bool) -> frozenset[tuple[bytes, Modes]]:
     """The privileges tell the tables that a statement names from those that only its foreign keys lead to."""
+    if isinstance(node, plan.LockTables):  # It asks for its own modes, perhaps with NOWAIT.
+        return frozenset()
+    may_insert = not only_explains and not isinstance(node, plan.SchemaPlan)
     named = [(need.object, need.privilege) for need in tables.needs.values() if isinstance(need.object, Table)]
     return frozenset(
         (row_prefix(table.id), ROW_EXCLUSIVE if may_insert and privilege == INSERT else ACCESS_SHARE)
