@@ -137,6 +137,16 @@ async def test_lock_table_with_nowait_does_not_wait_as_a_reader(nursery, autojum
             assert await b("ROLLBACK", "BEGIN", f"LOCK {tables} NOWAIT", within_s=1) == "55P03"
 
 
+async def test_a_write_or_a_function_holds_the_tables_that_it_reads(nursery, autojump_clock):
+    async with users(nursery, *TABLES) as (_, (a, b, _)):
+        for reading in ("INSERT INTO parts SELECT id FROM t", "SELECT total()"):
+            await a("BEGIN", reading)
+            await trio.sleep(1)
+            waiting = await b.waits("BEGIN", "LOCK t")
+            await a("COMMIT")
+            assert await waiting.result() == await b("COMMIT") == []
+
+
 async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_clock, monkeypatch):
     monkeypatch.setattr("mynode.mvcc.locks.MAX_ROW_LOCKS", 2)
     skipping = "INSERT INTO t (id) VALUES (9), (8), (2), (1) ON CONFLICT DO NOTHING RETURNING id"

@@ -359,6 +359,8 @@ class Coordinator:
         if waits and (runs > 1 or routines.has_undone):  # Otherwise the work may have announced the tables of queries.
             needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
             locks.release_surplus(mark, needed, in_modes=routines.is_scoped)
+        if self.is_explicit and not self.is_lenient:  # As for a query; see `has_queried`.
+            locks.announce(table for table, _ in statement.notes.uses)
         return answer[0]
 
     def _needs_of_part(self, part: Transaction, written: Mapping[bytes, bytes | None]) -> Needs:
