@@ -310,3 +310,21 @@ select * from j3;
 select * from j4;
 --> [t|2|1]
 --> [t|4|1]
+
+-- Row versions, temporary tables, and the rows of views.
+create table twice as values (1), (1);
+create procedure once() begin atomic delete from twice a using twice b where a.ctid > b.ctid; end;
+call once();
+create temp table mine(a int);
+create procedure fill() begin atomic insert into mine table twice; end;
+call fill();
+table mine;
+--> [1]
+create view named as select 1 n;
+create view of_named as select (r).n from (select named.*::named r from named) s;
+alter view named rename n to m;
+table of_named;
+--> [1]
+create function other_row() returns text begin atomic update twice set column1 = 2 from named returning named::text; end;
+select other_row();
+--> [(1)]

@@ -48,3 +48,22 @@ def test_a_distinct_aggregate_in_order_can_be_read_back():
     call = "string_agg(DISTINCT coalesce(s, s), ',' ORDER BY coalesce(s, s) DESC)"
     database.execute(f"CREATE VIEW v AS SELECT {call} FROM t")
     assert database.rows(database.rows("SELECT definition FROM pg_views")[0][0]) == [("b,a",)]
+
+
+@pytest.mark.parametrize(
+    "query",
+    [
+        "SELECT ARRAY[a] IN ('{1}', '{2}') FROM t",
+        "SELECT rank('3') WITHIN GROUP (ORDER BY a), dense_rank(NULL) WITHIN GROUP (ORDER BY a) FROM t",
+        "SELECT a AS x, a AS y FROM t GROUP BY x, ROLLUP (y) ORDER BY 1, 2",
+        "SELECT (r).b FROM (SELECT plain AS r FROM other.plain) AS s",
+        "SELECT count(*) FROM t, t AS u WHERE t.ctid = u.ctid",
+        "SELECT * FROM unnest(ARRAY['a'] COLLATE \"C\")",
+        "SELECT count(*) FROM (SELECT * FROM t FULL JOIN t AS u USING (a), t AS w) AS s",
+        "SELECT pg_typeof(current_user::text)::text",
+    ],
+)
+def test_a_printed_view_has_the_same_rows(database, query):
+    database.execute("INSERT INTO t VALUES (1, 2)")
+    database.execute(f"CREATE VIEW v AS {query}")
+    assert database.rows(database.rows("SELECT pg_get_viewdef('v')")[0][0]) == database.rows(query)

@@ -410,7 +410,8 @@ class ExpressionPrinter:
             and not piece.text.startswith("(")
         ):
             return piece if is_plain else Piece(f"{piece.text.removesuffix(f'::{type_text(type_.base)}')}::{written}")
-        if bound is not None and bound.type is type_.base and not is_domain:
+        is_keyword = isinstance(operand, ast.FunctionCall) and operand.name in _KEYWORD_VALUES  # It can be a `name`.
+        if bound is not None and bound.type is type_.base and not is_domain and not (is_keyword and type_ is TEXT):
             if is_plain:
                 return piece
             if isinstance(operand, ast.DecimalLiteral) and piece.text[0].isdigit():
@@ -450,7 +451,7 @@ class ExpressionPrinter:
         symbol, quantifier, shape = ("<>", "ALL", Shape.AND) if node.negated else ("=", "ANY", Shape.OR)
         fixed = [item for item in node.items if not _has_columns(item) and not isinstance(item, ast.RowValue)]
         tests: list[Piece] = []
-        if len(fixed) > 1:
+        if len(fixed) > 1 and self._type(node.operand).element is None:  # There are no arrays of arrays.
             tested = self._inner(self.value(node.operand, symbol, node.items.index(fixed[0])))
             written = self._with_schema(symbol, (self._type(node.operand), self._type(fixed[0])))
             tests.append(
@@ -583,6 +584,8 @@ class ExpressionPrinter:
         argument, bound = node.arguments[ordinal], self.notes.bound(node)
         if argument is relation_argument(node) and isinstance(argument, ast.StringLiteral):
             return _object_text(argument.value, REGCLASS)
+        if node.within_group and isinstance(argument, (ast.StringLiteral, ast.NullLiteral)):
+            return self.piece(argument).text.removesuffix("::text")  # It may get the type of a sort key.
         if node.schema is not None:
             return self.value(argument, "").text
         if node.name in _KEYWORD_CALLS:
@@ -667,6 +670,12 @@ def _has_columns(node: ast.Expression) -> bool:
 
 def _shows_cast(source: SqlType, target: SqlType, symbol: str | None) -> bool:
     """Whether PostgreSQL needs the implicit cast, too. For `symbol`, see `ExpressionPrinter.value`."""
+    if (
+        symbol
+        and (source.is_keyed or target.is_keyed)
+        and {uncollated(source).base, uncollated(target).base} <= {*TEXTS}
+    ):
+        return False  # A cast would change whether trailing spaces count.
     source, target = uncollated(source), uncollated(target)
     if source in (target, UNKNOWN, RECORD_ARRAY) or has_rows(source) or (symbol == "||" and source not in TEXTS):
         return False

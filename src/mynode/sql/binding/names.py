@@ -135,7 +135,7 @@ class TableNames:
         self.catalog = catalog
         self.only_defines = only_defines
         use_types(catalog)
-        self.may_name_ctid = False
+        self.may_name_ctid = only_defines
         self.path = catalog.visible(search_path())
         self.used: dict[RelationKey, Table] = {}
         self.used_views: dict[RelationKey, View] = {}
@@ -174,7 +174,8 @@ class TableNames:
         """Note that the statement needs a privilege on an object or on a `Need.column`, and USAGE on its schema."""
         if column is not None and isinstance(on, (Table, View)) and not self.counts_columns(on):
             column = None
-        if isinstance(on, Table) and privilege in _WRITING and is_temporary(on.schema) and on.schema not in self.path:
+        is_written = privilege in _WRITING and not self.only_defines
+        if is_written and isinstance(on, Table) and is_temporary(on.schema) and on.schema not in self.path:
             raise FeatureNotSupportedError("cannot access temporary tables of other sessions")
         self.needs[id(on), privilege, self.reader, column] = Need(on, privilege, self.reader, column)
         if isinstance(on, (Table, View, Sequence)) and on.schema in self.catalog.schemas:
@@ -601,9 +602,9 @@ def _extension_schema(type_name: str) -> str | None:
 
 
 def _row_type(name: ast.TypeName) -> SqlType | None:
-    """The type of the rows of the table with this name, as in `NULL::city`."""
+    """The type of the rows of the table or view with this name, as in `NULL::city`."""
     table = relation_of_type(name)
-    return table.row_type if isinstance(table, Table) and table.columns else None
+    return table.row_type if table is not None and table.columns else None
 
 
 def _keys_of(name: ast.TableName, path: SearchPath) -> list[RelationKey]:

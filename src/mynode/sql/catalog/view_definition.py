@@ -305,8 +305,9 @@ class QueryPrinter(ExpressionPrinter):
     def _value_text(self, value: Expression | None, item: ast.SelectItem, name: str) -> str:
         if (text := self._column_text(value)) is not None:
             return text
-        if isinstance(item, ast.Star):  # of an outer query, on the optional side of a join
-            parts = (part for part in walk(value or unreachable("it has columns")) if isinstance(part, OuterValue))
+        if isinstance(item, ast.Star):  # with a collation, or of an outer query on the optional side of a join
+            whole = value or unreachable("it has columns")
+            parts = (part for part in walk(whole) if isinstance(part, (ColumnValue, OuterValue)))
             return next(text for part in parts if part.column.name == name and (text := self._column_text(part)))
         if value is not None and isinstance(item.expression, ast.Field):
             return f"({self.piece(item.expression.row).text}).{quote_identifier(name)}"
@@ -322,14 +323,14 @@ class QueryPrinter(ExpressionPrinter):
             return [f"column{number}" for number in range(1, len(body.rows[0]) + 1)]
         return [name for item in body.items for name, _, _ in self._columns_of(item)]
 
-    def _key(self, node: ast.Expression, body: ast.QueryBody) -> str:
+    def _key(self, node: ast.Expression, body: ast.QueryBody, *, by_position: bool = False) -> str:
         """An item of ORDER BY, GROUP BY or DISTINCT ON, which can be the position or the name of a selected column."""
         names, ordinal = self._names_of(body), None
         if isinstance(node, ast.IntegerLiteral):
             ordinal = node.value - 1
         elif isinstance(node, ast.ColumnReference) and self.notes.bound(node) is None and node.column in names:
             ordinal = names.index(node.column)
-        if ordinal is None or not isinstance(body, ast.Select):
+        if ordinal is None or by_position or not isinstance(body, ast.Select):
             return self.sort_key(node) if ordinal is None else str(ordinal + 1)
         _, value, item = [each for item in body.items for each in self._columns_of(item)][ordinal]
         if value is None and isinstance(item, ast.SelectExpression):
@@ -340,6 +341,9 @@ class QueryPrinter(ExpressionPrinter):
         keys, sets = [self._key(key, select) for key in select.group_by], select.grouping_sets
         if not sets:
             return ", ".join(keys)
+        counts = Counter(dict(zip(select.group_by, keys, strict=True)).values())  # Two aliases make two keys.
+        pairs = zip(select.group_by, keys, strict=True)
+        keys = [self._key(node, select, by_position=True) if counts[key] > 1 else key for node, key in pairs]
         if sets == (*((range(size),) for size in range(len(keys), 0, -1)), ()):
             return f"ROLLUP({', '.join(keys)})"
         lists = (", ".join(dict.fromkeys(keys[at] for at in chain(*ranges))) for ranges in with_pauses(sets))

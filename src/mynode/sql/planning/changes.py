@@ -79,7 +79,10 @@ class _ChangedRows(Frozen):
 
     def source_columns(self) -> tuple[PlanColumn, ...]:
         """The columns of the other tables."""
-        columns = [*self.sources.columns(), *(column for source in self.sources.sources for column in source.columns)]
+        columns = [
+            *self.sources.columns(),
+            *(column for source in self.sources.sources for column in (*source.columns, *source.row)),
+        ]
         return tuple(dict.fromkeys(columns))
 
 
