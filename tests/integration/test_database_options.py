@@ -83,6 +83,21 @@ async def test_a_database_in_use_is_dropped_only_by_force(nursery, autojump_cloc
         assert await user("SELECT 1") == "3D000"
 
 
+async def test_force_drops_a_database_whose_clients_come_back_at_once(nursery, autojump_clock):
+    async with users(nursery, "CREATE DATABASE shop") as (cluster, (admin, *_)), trio.open_nursery() as pool:
+
+        async def arrive(node):
+            answer = None
+            while answer != "3D000":
+                await trio.sleep(0.02)
+                answer = await connect(cluster, node, "mynode", "shop")
+
+        pool.start_soon(arrive, 2)
+        pool.start_soon(arrive, 3)
+        await trio.sleep(0.1)
+        assert await admin("DROP DATABASE shop WITH (FORCE)") == []
+
+
 async def test_a_drop_waits_for_a_session_that_is_leaving(nursery, autojump_clock):
     async with users(nursery, "CREATE DATABASE shop") as (_, (admin, user, _)):
         await user("SET database = shop")

@@ -160,7 +160,11 @@ def _drop(
 def _wait_until_unused(
     change: ast.DropDatabase, catalog: Catalog, backend: Backend, now: Callable[[], datetime]
 ) -> None:
-    """A session that arrives after this gets an error from its next statement, and commits nothing after the drop."""
+    """A session that arrives after this gets an error from its next statement, and commits nothing after the drop.
+
+    A pool replaces each terminated session at once. So FORCE waits only for those that it finds first.
+    """
+    first: set[int] = set()
     for waits_left in range(round(LEAVING_S / _POLL_S), -1, -1):
         if not (users := [row for row in backend.rows(None, now()) if row.datname == change.name]):
             return
@@ -169,6 +173,9 @@ def _wait_until_unused(
                 check_may_signal(catalog, row.usename, terminates=True)
             for row in users:
                 backend.signal(row.pid, terminates=True)
+            first = first or {row.pid for row in users}
+            if first.isdisjoint(row.pid for row in users):
+                return
         if waits_left:
             wait_for(Sleep(_POLL_S))
     raise ObjectInUseError(
