@@ -90,6 +90,16 @@ async def test_an_empty_cluster_waits_only_for_members_that_are_known_to_be_olde
     assert versions(cluster) == {4}
 
 
+async def test_the_upgrade_finishes_if_an_older_node_has_made_the_first_table(nursery, autojump_clock):
+    cluster = await older_cluster(nursery)  # It was empty when the leader last looked for work.
+    for format_ in (3, 4):
+        assert versions(cluster) == {3}
+        for number, node in cluster.nodes.items():
+            greet(node, number % 3 + 1, format_)
+        await trio.sleep(3)
+    assert versions(cluster) == {4}
+
+
 @pytest.mark.parametrize(("format_", "advice"), [(2, "stop all nodes"), (3, "install MyNode")])
 async def test_a_node_refuses_a_peer_that_is_too_old_and_says_so(nursery, autojump_clock, format_, advice):
     cluster = InProcessCluster(3, seed=1, nursery=nursery)

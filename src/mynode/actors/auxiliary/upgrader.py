@@ -78,7 +78,7 @@ class UpgraderActor:
         """What each node has last announced."""
         self._other_rules: dict[NodeId, frozenset[str]] = {node_id: frozenset()}
         """The subjects (`values.rules`) of which each node has last announced another version than this node's."""
-        self._rules_changed = trio.Event()
+        self._peer_changed = trio.Event()
         self._pending = ""
         """The first object that the migration has still to convert."""
         self._failures: dict[tuple[str, Task], str] = {}
@@ -90,13 +90,13 @@ class UpgraderActor:
 
     def admit(self, peer: NodeId, format_: int, rules: Mapping[str, str] | None) -> None:
         """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
-        is_news, self._formats[peer] = self._formats.get(peer) != format_, format_
+        before, self._formats[peer] = self._formats.get(peer), format_
         subjects = differing(tuple((rules or {}).items()))
-        if self._other_rules.get(peer, frozenset()) != subjects:
-            self._rules_changed.set()
+        if before not in (None, format_) or self._other_rules.get(peer, frozenset()) != subjects:
+            self._peer_changed.set()
         self._other_rules[peer] = subjects
         if (reason := self._refusal(peer)) is not None:
-            if is_news:
+            if before != format_:
                 log.error("peer is too old", peer=peer, reason=reason)
             raise ProtocolViolationError(reason)
 
@@ -160,9 +160,9 @@ class UpgraderActor:
                 try:
                     if await self._raise_version() and await self._migrate():
                         tried = version
-                        if not self._failures:  # A node with other rules can build an index at any time.
-                            await self._rules_changed.wait()
-                            self._rules_changed, tried = trio.Event(), None
+                        if not self._failures:  # A node of another release can make more work at any time.
+                            await self._peer_changed.wait()
+                            self._peer_changed, tried = trio.Event(), None
                 except MyNodeError as error:
                     log.info("upgrade not finished yet", reason=error.message)
             await trio.sleep(RETRY_S)
