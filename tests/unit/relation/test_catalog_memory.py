@@ -74,7 +74,7 @@ def test_random_changes(seed) -> None:
         assert described(catalog) == described(Catalog.load(source))
         for key, table in catalog.tables.items():
             children = [own for own, each in catalog.tables.items() if key in [fk.table for fk in each.foreign_keys]]
-            assert list(table.referenced_by) == children
+            assert sorted(table.referenced_by) == children
     assert changes > 50
 
 
