@@ -9,7 +9,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.base.errors import MyNodeError
+from mynode.base.errors import MyNodeError, NoQuorumError
 from mynode.base.ids import NodeId
 from mynode.cluster.directory import ClusterPlan
 from mynode.cluster.launcher import node_command, node_environment
@@ -26,6 +26,47 @@ pytestmark = [
     pytest.mark.may_skip,
     pytest.mark.skipif(not (RELEASE / ".done").exists(), reason="tools/install_release has not installed the release"),
 ]
+
+COLUMNS = 'name TEXT COLLATE "en-x-icu", code CHAR(8), weight REAL, at TIMESTAMPTZ, phone TEXT'
+KEYS = (
+    "lower(name)",
+    "upper(code)",
+    "(weight::text)",
+    "(at AT TIME ZONE 'Europe/Oslo')",
+    r"regexp_replace(phone, '\D', '', 'g')",
+)
+"""Their rules have changed since the release. Each has a unique index."""
+PERSON = """INSERT INTO person SELECT 'Maß ' || n, 'c' || n, n + 0.1, to_timestamp(1e9 + 1e6 * n), ? || n
+    FROM (SELECT ?::integer) AS given (n)"""
+IN_DOUBT = "٣"
+"""The release took it for a digit."""
+
+
+async def check_people(cluster, upgraded, numbers):
+    """Every node writes entries that the old nodes find, and finds the duplicates among those of the others."""
+    target = ",".join(map(str, cluster.addresses))
+    async with connect(target) as client:
+        # A transaction runs on its own node, and not in the leader's batcher.
+        sessions = {node: client.session(node=at) for at, node in enumerate(cluster.node_ids)}
+        for session in sessions.values():
+            async with session.transaction():
+                await session.execute(PERSON, ("+47 ", next(numbers)))
+        for node, session in sessions.items():
+            for column in ("name", "code", "weight", "at", "phone"):
+                duplicates = f"INSERT INTO person ({column}) SELECT {column} FROM person WHERE phone LIKE '+%'"
+                async with session.transaction():
+                    result = await session.execute(f"{duplicates} ON CONFLICT DO NOTHING")
+                assert result.rows_affected == 0, (node, column)
+        is_mixed = 0 < len(upgraded) < len(sessions)
+        if is_mixed:
+            with pytest.raises(NoQuorumError, match="built with other rules"):
+                async with sessions[min(upgraded)].transaction() as new:
+                    await new.execute(PERSON, (IN_DOUBT, 0))
+    async with connect(target) as client:  # It begins at the first node, which is the first to be upgraded.
+        await client.execute(PERSON, (IN_DOUBT, next(numbers)))  # In the end, it waits for the rebuild.
+    if is_mixed:
+        async with connect(target) as client:
+            await client.in_transaction(lambda session: session.execute(PERSON, (IN_DOUBT, next(numbers))))
 
 
 def run_script(target, name):
@@ -57,6 +98,10 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
         async with connect(target, spread="round_robin") as client:
             await client.execute("CREATE TABLE t (id SERIAL PRIMARY KEY, name TEXT CHECK (name <> ''), n INTEGER)")
             await client.execute("CREATE UNIQUE INDEX ON t (lower(name))")
+            await client.execute(f"CREATE TABLE person ({COLUMNS})")
+            for key in KEYS:
+                await client.execute(f"CREATE UNIQUE INDEX ON person ({key})")
+            numbers = count(1)
             written, progress = [], trio.Condition()
 
             async def write(writer):
@@ -83,6 +128,7 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
                     writers.start_soon(write, writer)
                 for node_id in cluster.node_ids:
                     await more_writes()
+                    await check_people(cluster, upgraded, numbers)
                     if upgraded:
                         async with connect(str(cluster.addresses[0])) as new:
                             with pytest.raises(MyNodeError, match="until all nodes are upgraded"):
@@ -91,6 +137,7 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
                     upgraded.add(node_id)
                     await cluster.start(node_id)
                     await cluster.wait_for_leader()
+                await check_people(cluster, upgraded, numbers)
                 await more_writes()
                 ending.set()
             assert sorted((await client.execute("SELECT name, n FROM t")).rows) == sorted(written)

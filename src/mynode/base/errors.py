@@ -273,6 +273,12 @@ class OperationRefusedError(MyNodeError):
     deterministic = False
 
 
+class IndexNotRebuiltError(OperationRefusedError):
+    """After an upgrade, a unique index cannot check a row until it has been rebuilt. Nothing was done."""
+
+    retryable = True
+
+
 class SessionForgottenError(MyNodeError):
     """The session was idle for so long that the outcome table has forgotten it. Nothing was executed.
 

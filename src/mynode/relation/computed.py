@@ -31,8 +31,11 @@ class IndexExpressions(Protocol):
     def kept_for(self, index: Index, catalog: Catalog) -> IndexExpressions:
         """An object that binds the index with the types of this catalog, in whichever session first needs it."""
 
-    def compiled(self, table: Table, index: Index) -> Compute:
-        """The function that computes the index's expressions for a row of the table."""
+    def compiled(self, table: Table, index: Index, *, adds: bool = False) -> Compute:
+        """The function that computes the index's expressions for a row of the table.
+
+        With `adds`, it refuses a row that an index of an older release may not be able to compare with its others.
+        """
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         """The same for an inverted index."""

@@ -62,13 +62,14 @@ class EntryBatch(NamedTuple):
 class IndexEntries:
     """Access to the entries of one index, ready or not. Their keys begin with `prefix`."""
 
-    __slots__ = ("_columns", "_encoders", "_inputs", "_kept", "_table", "index", "prefix")
+    __slots__ = ("_columns", "_comparable", "_encoders", "_inputs", "_kept", "_table", "index", "prefix")
 
     def __init__(self, table: Table, index: Index) -> None:
         self.index = index
         self.prefix = index_prefix(table.id, index.id)
         self._table = table
         self._kept: IndexExpressions | None = None
+        self._comparable: Compute | None = None
         self._columns = _ordinals(table, index)
         self._inputs: Collection[int] | None = None if index.expressions else self._columns
         self._encoders = [
@@ -102,6 +103,17 @@ class IndexEntries:
         """Whether this node computes the entries that the index was built with."""
         return not self.index.has_rules or self._expressions.is_own(self._table, self.index)
 
+    @property
+    def _is_older_constraint(self) -> bool:
+        index = self.index
+        return not index.rules and index.has_rules and (index.is_unique or index.is_constraint)
+
+    def _check_comparable(self, row: Row) -> None:
+        """Raises a retryable error if the entry of a new row may differ from that of an equal row in the index."""
+        if self._is_older_constraint:
+            self._comparable = self._comparable or self._expressions.compiled(self._table, self.index, adds=True)
+            self._comparable(row)
+
     def has_all_rows(self, not_null: Collection[int]) -> bool:
         """Whether the index has every row whose columns with these ordinals are not NULL."""
         return self._expressions.has_all_rows(self._table, self.index, not_null)
@@ -127,7 +139,7 @@ class IndexEntries:
     @property
     def takes_batches(self) -> bool:
         """Whether it is ready, and a row has at most one entry, which nothing but a unique key constrains."""
-        return type(self) in (IndexEntries, _ComputedEntries) and self.index.is_ready
+        return type(self) in (IndexEntries, _ComputedEntries) and self.index.is_ready and not self._is_older_constraint
 
     @property
     def takes_changes(self) -> bool:
@@ -240,7 +252,8 @@ class IndexEntries:
         if self.index.is_unique:
             transaction.notes.need(key, FOR_UPDATE)
             transaction.notes.need(row_key, FOR_NO_KEY_UPDATE if self.index.expressions else FOR_UPDATE)
-        if self.index.is_ready or not self.index.is_unique or transaction.get(key) == row_key:
+        is_sure = not self.index.is_unique or (self.index.is_ready and not self._is_older_constraint)
+        if is_sure or transaction.get(key) == row_key:
             transaction.delete(key)
 
     def keep(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
@@ -313,6 +326,7 @@ class _ComputedEntries(IndexEntries):
         return extended is not None and super().has(transaction, extended, locks=locks)
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
+        self._check_comparable(row)
         extended = self._extended(row)
         if extended is not None:
             super().add(transaction, extended, row_key)

@@ -125,6 +125,7 @@ class IntervalEntries(IndexEntries):
 
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Add the row's entry. Raises `ExclusionViolationError`, unless the statement checks it at its end."""
+        self._check_comparable(row)
         for key in self.keys(row, row_key):
             transaction.put(key, row_key)
             if self.index.deferrable and transaction.postponed is not None:

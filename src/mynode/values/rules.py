@@ -13,13 +13,16 @@ function returns the same. So each records the versions of the rules that it use
 | `stemmers`            | that of the library                    | a release                                       |
 | `time zones: NAME`    | a checksum of the zone                 | a release, which requires one version of tzdata |
 | `time zones`          | a checksum of all zones                | the same                                        |
+| `trigrams`            | a number                               | a release that changes what a word is           |
 | `Unicode`             | that of Python's tables                | a new minor version of Python                   |
 | `mathematics`         | a checksum of some results             | the machine's C library                         |
 
 A release that changes a result must change a version here. It should prefer a narrow subject, because during a rolling
-upgrade only some nodes can write to the tables that depend on it. The keys of rows depend on the cases of letters for
-CITEXT, so these never change (`portions.CASED`). They also depend on nondeterministic collations: a release with
-another ICU must keep their keys, as `late.older_collations` does, or rewrite their tables.
+upgrade only some nodes can write the rows that depend on it (`doubts`).
+
+The keys of rows depend on the cases of letters for CITEXT, so these never change (`portions.CASED`). They also depend
+on nondeterministic collations: a release with another ICU must keep their keys, as `late.older_collations` does, or
+rewrite their tables.
 """
 
 from __future__ import annotations
@@ -43,6 +46,7 @@ TEXTS_OF_TYPES: Final = "texts of types"
 COLLATIONS: Final = "collations"
 STEMMERS: Final = "stemmers"
 TIME_ZONES: Final = "time zones"
+TRIGRAMS: Final = "trigrams"
 UNICODE: Final = "Unicode"
 MATHEMATICS: Final = "mathematics"
 _PROBES: Final = 1_000
@@ -65,6 +69,7 @@ _VERSIONS: Final[dict[str, Callable[[], str]]] = {
     COLLATIONS: lambda: "78.3",
     STEMMERS: lambda: "2.2.0",
     TIME_ZONES: checksum_of_zones,
+    TRIGRAMS: lambda: "1",
     UNICODE: lambda: unidata_version,
     MATHEMATICS: _checksum_of_mathematics,
 }

@@ -32,9 +32,11 @@ import tzdata
 
 from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
+from mynode.values.doubts import is_watched
 from mynode.values.infinite_times import (
     Infinite,
 )
+from mynode.values.older_zones import compared_zone
 
 _ABBREVIATIONS: Final = {
     -600: "hst taht",
@@ -115,6 +117,8 @@ session_zone: Final = _SESSION_ZONE.get
 
 def use_session_zone(zone: tzinfo) -> None:
     """Set the time zone for this task, until the next call."""
+    if is_watched():
+        zone = _compared(zone)
     if _SESSION_ZONE.get() is not zone:
         _SESSION_ZONE.set(zone)
 
@@ -163,7 +167,19 @@ def zone_named(name: str) -> tzinfo:
     found = _zone(name) if len(name) <= _LONGEST_NAME else None
     if found is None:
         raise InvalidParameterValueError(f'time zone "{name[:_LONGEST_NAME]}" not recognized')
-    return found
+    return _compared(found) if is_watched() else found
+
+
+def _compared(zone: tzinfo) -> tzinfo:
+    """The same zone, which reports where the machine's file differs; see `doubts`."""
+    if not isinstance(zone, zoneinfo.ZoneInfo):
+        return zone
+    return _compared_by_name(zone.key)
+
+
+@cache
+def _compared_by_name(name: str) -> tzinfo:
+    return compared_zone(name, _MOSCOW_STANDARD_TIME if name == "MSK" else _file(f"zoneinfo/{name}"))
 
 
 class NamedZone(NamedTuple):

@@ -9,6 +9,7 @@ from unittest.mock import patch
 
 import pytest
 
+from mynode.base.errors import IndexNotRebuiltError, NoQuorumError
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.cluster_version import OLDER_MEMBERS
 from mynode.mvcc.transaction import Transaction
@@ -37,8 +38,10 @@ def oslo_in_london():
 @contextmanager
 def beside_another_node():
     token = OLDER_MEMBERS.set(lambda subjects: [2])
-    yield
-    OLDER_MEMBERS.reset(token)
+    try:
+        yield
+    finally:
+        OLDER_MEMBERS.reset(token)
 
 
 def built_by_other_rules(*statements):
@@ -100,7 +103,7 @@ def test_the_version_of_the_stemmers_is_that_of_the_library():
         ("(substring(a FROM 'x'))", "Unicode,regular expressions"),
         ("""(a) WHERE a::jsonb @? '$ ? (@ like_regex "x")'""", "Unicode,regular expressions"),
         ("USING gin (to_tsvector('english', a))", "Unicode,stemmers"),
-        ("USING gin (a gin_trgm_ops)", "Unicode"),
+        ("USING gin (a gin_trgm_ops)", "Unicode,trigrams"),
         ("(initcap(a), ln(r))", "Unicode,mathematics"),
         ("((r::text))", "texts of types"),
         ("(digits(a))", "Unicode,regular expressions"),
@@ -132,7 +135,7 @@ def test_an_index_of_other_rules_is_neither_read_nor_damaged_until_it_is_rebuilt
     with beside_another_node():
         database.execute("UPDATE t SET note = 'seen'")
         for change in (f"INSERT INTO t VALUES ({NIGHT})", "DELETE FROM t", "UPDATE t SET at = now()"):
-            with pytest.raises(SqlError, match='"daily" of table "t" was built with other rules'):
+            with pytest.raises(NoQuorumError, match='"daily" of table "t" was built with other rules'):
                 database.execute(change)
     assert (database.rows(query), uses_index(database, query)) == ([("seen",)], False)
     assert tasks(database) == ["REINDEX INDEX CONCURRENTLY public.daily"]
@@ -165,14 +168,88 @@ def test_an_index_of_an_older_release_stays_in_use_unless_its_rules_are_unknown(
     without_rules(database)
     with beside_another_node():
         database.execute("INSERT INTO same VALUES ('x')")
-        with pytest.raises(SqlError, match="built with other rules"):
-            database.execute("INSERT INTO other VALUES ('x')")
-    database.execute("INSERT INTO other VALUES ('x')")
+        database.execute("INSERT INTO other VALUES ('x')")
     assert uses_index(database, "SELECT FROM same WHERE lower(a) = 'x'")
     assert not uses_index(database, "SELECT FROM other WHERE substring(a FROM 'x+') = 'x'")
     assert len(tasks(database)) == 2
     migrate(database)
     assert uses_index(database, "SELECT FROM other WHERE substring(a FROM 'x+') = 'x'")
+
+
+def older(*indexes):
+    database = SqlDatabase(counts_rows=False)
+    for sql in (
+        "CREATE EXTENSION pg_trgm",
+        "CREATE EXTENSION unaccent",
+        "CREATE FUNCTION plain(text) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT unaccent($1)'",
+        "CREATE FUNCTION shown(real) RETURNS text IMMUTABLE LANGUAGE sql AS 'SELECT concat($1)'",
+        """CREATE FUNCTION day(at timestamptz) RETURNS date IMMUTABLE LANGUAGE plpgsql SET timezone = 'Europe/Oslo'
+        AS 'BEGIN RETURN at::date; EXCEPTION WHEN OTHERS THEN RETURN NULL; END'""",
+        "CREATE TABLE t (a text, at timestamptz, r real)",
+        *indexes,
+    ):
+        database.execute(sql)
+    without_rules(database)
+    return database
+
+
+@pytest.mark.parametrize(
+    ("definition", "sure", "in_doubt"),
+    [
+        (r"(regexp_replace(a, '\s+', ' ', 'g'))", "José  😀", "a\xa0b"),
+        (r"(a) WHERE a ~ '^\d+?$'", "12", "٣"),
+        ("(a) WHERE a ~* 'k'", "É", "\u212a"),
+        (r"(a) WHERE a ~ '\mb'", "a b", "éb"),
+        ("(substring(a FROM '@(.*)$'))", "a@b", "\x85"),
+        ("(substring(a FROM '(a|ab)(c|bcd)'))", None, "abcd"),
+        ("(regexp_replace(a, 'a+?', ''))", None, "aa"),
+        (r"(a) WHERE a ~ '(.)\1'", None, "aa"),
+        ("USING gin (a gin_trgm_ops)", "José", "किताब"),
+        ("(plain(a))", "José", "ǣ"),
+    ],
+)
+def test_an_older_index_refuses_only_the_rows_that_are_in_doubt(definition, sure, in_doubt):
+    database = older(f"CREATE INDEX ON t {definition}")
+    with beside_another_node():
+        database.execute("INSERT INTO t VALUES ($1::text)", (sure,))
+        with pytest.raises(NoQuorumError, match="built with other rules"):
+            database.execute("INSERT INTO t VALUES ($1)", (in_doubt,))
+    database.execute("INSERT INTO t VALUES ($1)", (in_doubt,))
+    migrate(database)
+
+
+def test_no_row_is_sure_if_a_function_shows_a_real():
+    database = older("CREATE INDEX ON t (shown(r))")
+    with beside_another_node(), pytest.raises(NoQuorumError, match="built with other rules"):
+        database.execute("INSERT INTO t (r) VALUES (0.1)")
+
+
+@pytest.mark.parametrize("key", [DAY, "day(at)", "at AT TIME ZONE 'UTC' AT TIME ZONE 'Europe/Oslo'"])
+def test_an_older_index_follows_the_machines_zone_where_that_agrees(key, tmp_path):
+    (tmp_path / "Europe").mkdir()
+    (tmp_path / "Europe" / "Oslo").write_bytes(time_zones._file("zoneinfo/Africa/Lagos"))  # It has no summer time.
+    database = older(f"CREATE INDEX ON t (({key}))")
+    zoneinfo.reset_tzpath([str(tmp_path)])
+    time_zones._compared_by_name.cache_clear()
+    try:
+        with beside_another_node():
+            database.execute(f"INSERT INTO t (at) VALUES ({NIGHT})")
+            with pytest.raises(NoQuorumError, match="built with other rules"):
+                database.execute("INSERT INTO t (at) VALUES ('2026-07-01 22:30+00')")
+    finally:
+        zoneinfo.reset_tzpath()
+        time_zones._compared_by_name.cache_clear()
+
+
+@pytest.mark.parametrize("constraint", ["CREATE UNIQUE INDEX ON t ({})", "ALTER TABLE t ADD EXCLUDE ({} WITH =)"])
+def test_an_older_constraint_takes_no_row_in_doubt_until_it_is_rebuilt(constraint):
+    database = older(constraint.format(r"regexp_replace(a, '\s', '')"), "INSERT INTO t VALUES (E'a\\u00a0b')")
+    database.execute("INSERT INTO t VALUES ('b c'), ('c d')")
+    with pytest.raises(IndexNotRebuiltError):
+        database.execute("INSERT INTO t VALUES (E'c\\u00a0d'), ('e')")
+    database.execute("DELETE FROM t WHERE a LIKE 'a%'")
+    migrate(database)
+    database.execute("INSERT INTO t VALUES (E'c\\u00a0d')")
 
 
 def test_an_older_index_that_needs_the_sessions_zone_is_computed_in_utc_and_never_read():
@@ -202,7 +279,7 @@ def test_rows_are_found_before_and_after_they_move_to_their_partitions():
     database = built_by_other_rules(*DAYS)
     query = f"SELECT tableoid::regclass::text, n FROM t WHERE {DAY} = '2026-01-02'"
     assert database.rows(query) == [("first", 1)]
-    with beside_another_node(), pytest.raises(SqlError, match="partition key of table"):
+    with beside_another_node(), pytest.raises(NoQuorumError, match="partition key of table"):
         database.execute(f"INSERT INTO first VALUES ({NIGHT})")
     with pytest.raises(SqlError, match="no partition"):
         migrate(database)

@@ -17,6 +17,7 @@ from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.derivation import implicit
 from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.whole_types import whole_type
@@ -62,7 +63,10 @@ def _has_order(index: Index, ordinal: int) -> bool:
 def _key(table: Table, columns: Sequence[PlanColumn], has_order: bool, tree: ast.Expression) -> Expression:
     """Texts are in the order of code points, which serves `=` and LIKE, unless they have a collation of their own."""
     value = bind_index_expression(tree, table, columns)
-    return in_order(value) if has_order and whole_type(value).collation is not None else value
+    collation = whole_type(value).collation
+    if collation is None or (not collation.oid and by_older_rules()):  # Conflicting collations used to count as none.
+        return value
+    return in_order(value) if has_order else value
 
 
 def shown_expression(table: Table, text: str, *, pretty: bool = False, as_key: bool = False) -> str:

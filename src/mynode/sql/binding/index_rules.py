@@ -3,22 +3,27 @@
 Invariants:
 - A node reads an index, or skips a partition, only if the recorded rules are its own.
 - While another member may rely on recorded rules that are not this node's, this node computes no entry and no
-  partition. Once nobody relies on them, it writes by its own rules, until the migration or REINDEX has rebuilt all.
+  partition that could differ. Its refusal sends clients to another node. Once nobody relies on them, it writes by its
+  own rules, until the migration or REINDEX has rebuilt all.
 
 Releases before 0.4.0 recorded nothing. The migration rebuilds all their indexes with expressions. Until then, those
-that only use rules of which all nodes of f7b6e3a had today's version stay in use.
+that only use rules of which all nodes of f7b6e3a had today's version stay in use for queries. All of them get the
+entries that f7b6e3a would have written (`older_entries`), and only a row for which that is in doubt is refused: while
+an older member remains, and by a unique index until it is rebuilt, because it could miss a duplicate.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Collection, Iterator
 from functools import partial
 from typing import Final
 from zoneinfo import ZoneInfo
 
-from mynode.base.sql_errors import PrerequisiteStateError, SqlError
+from mynode.base.errors import IndexNotRebuiltError, MyNodeError, NoQuorumError
+from mynode.base.ids import NodeId
+from mynode.base.process.imports import LateModule
+from mynode.base.sql_errors import SqlError
 from mynode.mvcc.cluster_version import OLDER_MEMBERS, named_nodes
-from mynode.relation.computed import Compute
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.collating import SORT_KEY, without_variant
 from mynode.sql.binding.index_expressions import BoundIndex
@@ -28,18 +33,22 @@ from mynode.sql.binding.whole_types import collation_of, whole_type
 from mynode.sql.functions.volatility import converts_times
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.values import rules
+from mynode.values.doubts import Doubt, watched
 from mynode.values.rules import Rules, differing, own_rules
 from mynode.values.time_zones import zone_named
 from mynode.values.types import BPCHAR, FIXED_COLLATIONS, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
 
+_older_entries: Final = LateModule("mynode.sql.binding.older_entries", "indexes of the last release")
 _PATTERNS: Final = (rules.REGULAR_EXPRESSIONS, rules.UNICODE)
+_TRIGRAMS: Final = (rules.TRIGRAMS, rules.UNICODE)
 _BY_NAMES: Final = {
     """~ ~* !~ !~* similar regexp_count regexp_instr regexp_like regexp_match regexp_matches regexp_replace
     regexp_split_to_array regexp_split_to_table regexp_substr substring like_regex""": _PATTERNS,
     """to_tsvector json_to_tsvector jsonb_to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
     ts_headline ts_lexize""": (rules.STEMMERS, rules.UNICODE),
     "collate": (rules.COLLATIONS,),
-    "initcap normalize parse_ident quote_ident unaccent show_trgm similarity": (rules.UNICODE,),
+    "initcap normalize parse_ident quote_ident unaccent": (rules.UNICODE,),
+    "show_trgm similarity word_similarity strict_word_similarity": _TRIGRAMS,
     """^ acos acosd acosh asin asind asinh atan atan2 atan2d atand atanh cbrt cos cosd cosh cot cotd exp ln log log10
     pow power sin sind sinh tan tand tanh""": (rules.MATHEMATICS,),
 }
@@ -48,7 +57,12 @@ _BY_NAME: Final = {name: subjects for names, subjects in _BY_NAMES.items() for n
 _FIXED: Final = {each._replace(is_explicit=it) for each in FIXED_COLLATIONS.values() for it in (False, True)}
 _WORDS_OF_ZONES: Final = ("zone", "timezone", "timestamptz", "make_timestamptz", "to_timestamp", "execute")
 """A body is resolved only when it runs, so its words must tell what it may need."""
-_SAME_IN_OLDER_RELEASES: Final = {rules.STEMMERS: "2.2.0", rules.UNICODE: "17.0.0", rules.FUNCTIONS: "1"}
+_SAME_IN_OLDER_RELEASES: Final = {
+    rules.STEMMERS: "2.2.0",
+    rules.UNICODE: "17.0.0",
+    rules.FUNCTIONS: "1",
+    rules.TEXTS_OF_TYPES: "1",
+}
 _SESSION: Final = "settings of sessions"
 """Older releases allowed some casts that depend on them. Such an index is computed in UTC, and no query can use it."""
 
@@ -71,27 +85,67 @@ def is_readable(index: Index, bound: BoundIndex) -> bool:
     return not other_rules(index, bound) and _SESSION not in dict(index.rules)
 
 
-def guarded(table: Table, index: Index, bound: BoundIndex, compute: Compute) -> Compute:
-    """`compute`, which raises `PrerequisiteStateError` instead if its results could mislead another node."""
-    if _SESSION in _subjects(index, bound):
-        compute = partial(_in_stored_session, compute)
+def guarded[T](
+    table: Table, index: Index, bound: BoundIndex, compiled: Callable[[BoundIndex], Callable[[Row], T]], *, adds: bool
+) -> Callable[[Row], T]:
+    """The compiled index. It raises a retryable error instead of a result that could mislead.
+
+    Args:
+        adds: whether the result is for a new entry that must exclude others.
+    """
+
+    def in_its_session(expressions: BoundIndex) -> Callable[[Row], T]:
+        compute = compiled(expressions)
+        return partial(_in_stored_session, compute) if _SESSION in _subjects(index, bound) else compute
+
+    if index.has_rules and not index.rules:
+        return _guarded_by_rows(table, index, bound, in_its_session, adds=adds)
+    compute = in_its_session(bound)
     if not (subjects := other_rules(index, bound)):
         return compute
 
-    def checked(row: Row) -> Row | None:
-        if others := OLDER_MEMBERS.get()(subjects if index.rules else ()):
-            what = f'index "{index.name}"' if index.name else "the partition key"
-            raise PrerequisiteStateError(
-                f'{what} of table "{table.name}" was built with other rules than this node has',
-                detail=f"They differ in: {', '.join(sorted(subjects))}. They may be those of {named_nodes(others)}.",
-                hint="Write through another node, or run the same version on all nodes, which then rebuild it.",
-            )
+    def checked(row: Row) -> T:
+        if others := OLDER_MEMBERS.get()(subjects):
+            raise _refusal(table, index, subjects, others)
         return compute(row)
 
     return checked
 
 
-def _in_stored_session(compute: Compute, row: Row) -> Row | None:
+def _guarded_by_rows[T](
+    table: Table, index: Index, bound: BoundIndex, compiled: Callable[[BoundIndex], Callable[[Row], T]], *, adds: bool
+) -> Callable[[Row], T]:
+    try:
+        compute, of_all = compiled(_older_entries.as_in_release(index, bound)), None
+    except Doubt as doubt:
+        compute, of_all = compiled(bound), str(doubt)
+
+    def checked(row: Row) -> T:
+        if not (others := OLDER_MEMBERS.get()(())) and not adds:
+            return compute(row)
+        try:
+            if (subject := of_all) is None:
+                return watched(compute, row)
+        except Doubt as doubt:
+            subject = str(doubt)
+        raise _refusal(table, index, (subject,), others)
+
+    return checked
+
+
+def _refusal(table: Table, index: Index, subjects: Collection[str], others: Collection[NodeId]) -> MyNodeError:
+    """It is no `SqlError`: no routine may catch it, and it must not be stored as the statement's outcome."""
+    what = f'index "{index.name}"' if index.name else "the partition key"
+    message = f'{what} of table "{table.name}" was built with other rules than this node has'
+    detail = f"For this row they may differ in: {', '.join(sorted(subjects))}."
+    if not others:
+        hint = "Try again once the cluster has rebuilt it. If it cannot, `mynode status` says why."
+        return IndexNotRebuiltError(message, detail=detail, hint=hint)
+    hint = f"Write through {named_nodes(others)}, or run the same version on all nodes, which then rebuild it."
+    return NoQuorumError(message, detail=detail, hint=hint)
+
+
+def _in_stored_session[T](compute: Callable[[Row], T], row: Row) -> T:
     with as_stored(in_utc=True):
         return compute(row)
 
@@ -99,7 +153,7 @@ def _in_stored_session(compute: Compute, row: Row) -> Row | None:
 def _subjects(index: Index, bound: BoundIndex) -> set[str]:
     found = {rules.FUNCTIONS}
     if index.has_trigrams:
-        found.add(rules.UNICODE)
+        found.update(_TRIGRAMS)
     for word in routines.words_of_copies(index) if index.routine_copies else ():
         found.update((rules.TIME_ZONES,) if word in _WORDS_OF_ZONES else _BY_NAME.get(word, ()))
     for part in filter(None, (*bound.keys, bound.condition)):
@@ -129,7 +183,7 @@ def _of_call(call: Call) -> Iterator[str]:
     if name == SORT_KEY or without_variant(name) != name:
         yield rules.COLLATIONS
     if function.extension == "pg_trgm":
-        yield rules.UNICODE
+        yield from _TRIGRAMS
     if converts_times(function, types):
         yield _SESSION
     is_comparison = function.is_operator and name in ("=", "<>", "<", "<=", ">", ">=")

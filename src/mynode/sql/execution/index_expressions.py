@@ -59,16 +59,28 @@ class _Expressions:
         may_use_types = any(not is_bound(text) or any(use.oid for use in uses_in(text)) for text in index.expressions)
         return _Expressions(catalog) if may_use_types else self
 
-    def compiled(self, table: Table, index: Index) -> Compute:
+    def compiled(self, table: Table, index: Index, *, adds: bool = False) -> Compute:
         columns, bound = self._bound(table, index)
-        values = [key for key, column in zip(bound.keys, index.columns, strict=True) if column.expression is not None]
-        return _computing(table, index, bound, Compiler(columns, recalls=False).rows(bound.condition, values))
+
+        def compiled(parts: BoundIndex) -> Compute:
+            values = [key for key, each in zip(parts.keys, index.columns, strict=True) if each.expression is not None]
+            return _for_all_sessions(table, index, Compiler(columns, recalls=False).rows(parts.condition, values))
+
+        return self._in_its_catalog(table, index, lambda: index_rules.guarded(table, index, bound, compiled, adds=adds))
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         columns, bound = self._bound(table, index)
-        compute = _computing(table, index, bound, Compiler(columns, recalls=False).rows(bound.condition, bound.keys))
-        find = self._in_its_catalog(table, index, lambda: inverted.term_finder(table, index))
-        return lambda row: () if (values := compute(row)) is None else find(values)
+
+        def compiled(parts: BoundIndex) -> RowTerms:
+            compute = _for_all_sessions(
+                table, index, Compiler(columns, recalls=False).rows(parts.condition, parts.keys)
+            )
+            find = inverted.term_finder(table, index)
+            return lambda row: () if (values := compute(row)) is None else find(values)
+
+        return self._in_its_catalog(
+            table, index, lambda: index_rules.guarded(table, index, bound, compiled, adds=False)
+        )
 
     def inputs(self, table: Table, index: Index) -> Collection[int]:
         columns, bound = self._bound(table, index)
@@ -108,10 +120,6 @@ class _Expressions:
             return bind()
         finally:
             use_types(before)
-
-
-def _computing(table: Table, index: Index, bound: BoundIndex, compute: RowsFunction) -> Compute:
-    return index_rules.guarded(table, index, bound, _for_all_sessions(table, index, compute))
 
 
 def _for_all_sessions(table: Table, index: Index, compute: RowsFunction) -> Compute:

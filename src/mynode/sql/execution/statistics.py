@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator, Sequence
 from typing import Final
 
+from mynode.base.errors import NoQuorumError
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.relation.computed import index_expressions
@@ -83,7 +84,7 @@ def _of_expressions(table: Table, sample: Sample, notices: list[Notice]) -> Iter
             compute, types = index_expressions().compiled(table, index), column_types(table, index)
             try:
                 computed = [list(filter(None, map(compute, with_pauses(block)))) for block in blocks]
-            except SqlError as error:  # as after a new check of a domain; the columns still get their statistics
+            except (SqlError, NoQuorumError) as error:  # as after a new check of a domain; the columns go on
                 notices.append(_warning(f'skipping index "{index.name}" --- it fails with {error.sqlstate}'))
                 computed = []
             rows = sample.table_rows * sum(map(len, computed)) // sum(map(len, blocks))

@@ -13,7 +13,7 @@ from math import ceil
 from typing import Final
 
 from mynode.relation.postings import EVERYTHING, Search, all_of, any_of, at_least
-from mynode.sql.extensions.trigrams import WORD, of_padded, threshold, trigrams
+from mynode.sql.extensions.trigrams import of_padded, threshold, trigrams, word_spans
 from mynode.sql.inverted.terms import Column, Terms
 from mynode.values.portions import lower
 
@@ -35,9 +35,9 @@ def _of_pattern(column: Column, pattern: str) -> Search:
     pattern = lower(pattern)
 
     def padded() -> Iterator[str]:
-        for word in WORD.finditer(pattern):
-            before, after = pattern[: word.start()][-1:], pattern[word.end() :][:1]
-            yield "  " * (before != _GAP) + word[0] + " " * (after != _GAP)
+        for start, end in word_spans(pattern):
+            before, after = pattern[:start][-1:], pattern[end:][:1]
+            yield "  " * (before != _GAP) + pattern[start:end] + " " * (after != _GAP)
 
     return all_of(column.has(trigram.encode()) for word in padded() for trigram in of_padded(word))
 

@@ -9,7 +9,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Iterator
 from functools import partial
-from itertools import chain
+from itertools import chain, zip_longest
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -18,15 +18,47 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.extensions.available import members_of
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import settings_of
-from mynode.values.portions import lower
+from mynode.values.doubts import Doubt, is_watched
+from mynode.values.portions import change, lower
 from mynode.values.reals import exact, to_real
+from mynode.values.regex.characters import CLASSES
+from mynode.values.rules import TRIGRAMS
 from mynode.values.text import format_real
 from mynode.values.types import BOOLEAN, REAL, TEXT, TEXT_ARRAY
 
-WORD: Final = re.compile(r"[^\W_]++")
+_WORD: Final = re.compile(r"[^\W_]++")
+"""Right for ASCII. f7b6e3a used it for all texts."""
 _THRESHOLDS: Final = {"": 0.3, "word_": 0.6, "strict_word_": 0.5}
 _PAIR: Final = (TEXT, TEXT)
 _SHORT_CHARS: Final = 200
+_KEPT_CHARACTERS: Final = 8_192
+
+
+class _Letters(dict[int, str]):
+    """A table for `str.translate` that turns letters and digits into `a`, and all else into spaces."""
+
+    def __missing__(self, code: int) -> str:
+        found = "a" if CLASSES["alnum"](chr(code)) else " "
+        if len(self) < _KEPT_CHARACTERS:
+            self[code] = found
+        return found
+
+
+_LETTERS: Final = _Letters()
+
+
+def word_spans(text: str) -> Iterator[tuple[int, int]]:
+    """Where its words are. As in PostgreSQL, a vowel sign is a letter, and `²` is no digit."""
+    letters = text if text.isascii() else change(text, lambda part: part.translate(_LETTERS), "")
+    return map(re.Match.span, _WORD.finditer(letters))
+
+
+def check_words(text: str) -> None:
+    """Raises `Doubt` if the text is watched, and had other words in f7b6e3a."""
+    if is_watched() and not text.isascii():
+        pairs = zip_longest(word_spans(text := lower(text)), map(re.Match.span, _WORD.finditer(text)))
+        if any(now != before for now, before in with_pauses(pairs)):
+            raise Doubt(TRIGRAMS)
 
 
 def of_padded(word: str) -> Iterator[str]:
@@ -36,15 +68,23 @@ def of_padded(word: str) -> Iterator[str]:
 
 
 def _words(text: str) -> Iterator[str]:
-    return (f"  {found[0]} " for found in with_pauses(WORD.finditer(lower(text))))
+    check_words(text)
+    text = lower(text)
+    return (f"  {text[start:end]} " for start, end in with_pauses(word_spans(text)))
+
+
+def trigrams(text: str) -> frozenset[str]:
+    """The trigrams of a text."""
+    check_words(text)
+    return _trigrams(text)
 
 
 @text_cache(entries=64, chars=12_800)
-def trigrams(text: str) -> frozenset[str]:
-    """The trigrams of a text. They are kept, because one side is often the same for all rows."""
-    if len(text) <= _SHORT_CHARS:
+def _trigrams(text: str) -> frozenset[str]:
+    """They are kept, because one side is often the same for all rows."""
+    if len(text) <= _SHORT_CHARS and text.isascii():
         pause_if_due()
-        return frozenset(chain.from_iterable(map(_of_word, WORD.findall(lower(text)))))
+        return frozenset(chain.from_iterable(map(_of_word, _WORD.findall(lower(text)))))
     return frozenset(trigram for word in _words(text) for trigram in of_padded(word))
 
 

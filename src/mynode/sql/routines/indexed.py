@@ -49,8 +49,9 @@ from mynode.sql.routines.settings import WITHOUT_SESSION
 from mynode.sql.syntax import ast
 from mynode.storage.tree import Tree
 from mynode.values.datetimes import EPOCH_UTC
+from mynode.values.doubts import is_watched, watched
 from mynode.values.time_zones import session_zone, use_session_zone, zone_named
-from mynode.values.types import TIMESTAMPTZ, SqlType, is_user_defined
+from mynode.values.types import BPCHAR, REAL, TIMESTAMPTZ, SqlType, is_user_defined
 
 _WORD: Final = re.compile(r"\w+")
 _KEPT_SANDBOXES: Final = 64
@@ -204,11 +205,12 @@ def routines_in_indexes(tables: Iterable[Table]) -> set[int]:
 
 
 def words_of_copies(index: Index) -> set[str]:
-    """The words in the bodies of the index's routines, with `~` if they have it, and `timestamptz` for that type."""
+    """The words in the bodies of the index's routines, with `~` if they have it, and the names of some types."""
     copies = _decoded(index.routine_copies).routines
     bodies = [each.body or _spelled(each.bound_body) for each in copies]
     words = _words(*bodies) | {"~" for body in bodies if "~" in body}
-    return words | {"timestamptz" for each in copies if TIMESTAMPTZ.oid in each.types}
+    names = {TIMESTAMPTZ.oid: "timestamptz", REAL.oid: "real", BPCHAR.oid: "bpchar"}
+    return words | {name for each in copies for oid, name in names.items() if oid in each.types}
 
 
 def _spelled(document: str | None) -> str:
@@ -263,11 +265,18 @@ class Sandbox:
         context = ExecutionContext(Transaction(self._view, record_reads=False), (), EPOCH_UTC, self._random)
         context.engine = self._engine
         try:
+            if is_watched():
+                return self._variables.copy().run(lambda: watched(lambda: _in_compared_zone(work, context)))
             return self._variables.copy().run(work, context)
         except (UndefinedTableError, MissingObjectError) as error:
             refusal = FeatureNotSupportedError("a function in an index cannot use tables or views", hint=_AS_ARGUMENTS)
             refusal.context = error.context
             raise refusal from None
+
+
+def _in_compared_zone[T](work: Callable[[ExecutionContext], T], context: ExecutionContext) -> T:
+    use_session_zone(session_zone())  # While it is watched, this takes the zone that reports its doubts.
+    return work(context)
 
 
 def sandbox_of(table: Table, index: Index) -> Sandbox:
