@@ -30,14 +30,14 @@ from zlib import crc32
 
 import tzdata
 
-from mynode.base.process.imports import late_import
+from mynode.base.process.imports import LateModule, late_import
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.doubts import is_watched
 from mynode.values.infinite_times import (
     Infinite,
 )
-from mynode.values.older_zones import compared_zone
 
+_older_zones: Final = LateModule("mynode.values.older_zones", "time zones")
 _ABBREVIATIONS: Final = {
     -600: "hst taht",
     -570: "mart",
@@ -179,7 +179,9 @@ def _compared(zone: tzinfo) -> tzinfo:
 
 @cache
 def _compared_by_name(name: str) -> tzinfo:
-    return compared_zone(name, _MOSCOW_STANDARD_TIME if name == "MSK" else _file(f"zoneinfo/{name}"))
+    file = _MOSCOW_STANDARD_TIME if name == "MSK" else _file(f"zoneinfo/{name}")
+    zone: tzinfo = _older_zones.compared_zone(name, file)
+    return zone
 
 
 class NamedZone(NamedTuple):
