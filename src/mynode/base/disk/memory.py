@@ -130,7 +130,7 @@ class MemoryFile:
         self._content = content
         self._power_losses = disk.power_losses
         self._closed = False
-        disk.open_files[self] = content
+        disk.open_contents[self] = content
 
     @property
     def name(self) -> str:
@@ -197,7 +197,7 @@ class MemoryFile:
 
     def close(self) -> None:
         self._closed = True
-        self._disk.open_files.pop(self, None)
+        self._disk.open_contents.pop(self, None)
 
     def discard(self) -> None:
         self.close()
@@ -230,7 +230,7 @@ class MemoryDisk:
         can fail."""
         self.power_losses = 0
         self.is_without_power = False
-        self.open_files: WeakKeyDictionary[MemoryFile, _Content] = WeakKeyDictionary()
+        self.open_contents: WeakKeyDictionary[MemoryFile, _Content] = WeakKeyDictionary()
         self._rng = random.Random(seed)
         self._names: dict[str, _Content] = {}
         self._durable_names: dict[str, _Content] = {}
@@ -297,7 +297,7 @@ class MemoryDisk:
         for name in sorted(names):
             names[name].lose_power(self._rng)
         self._names = names
-        self.open_files.clear()
+        self.open_contents.clear()
         self._durable_names = dict(names)
         self._pending.clear()
         self._faults.clear()
@@ -366,7 +366,7 @@ class MemoryDisk:
         """By how many bytes the files can still grow. A deleted file counts while it is open."""
         if self.capacity_bytes is None:
             return 1 << 62
-        contents = {*self._names.values(), *self.open_files.values()}
+        contents = {*self._names.values(), *self.open_contents.values()}
         used = sum(len(content.cached) - _BLOCK_BYTES * len(content.holes) for content in contents)
         return max(0, self.capacity_bytes - self.foreign_bytes - used)
 
