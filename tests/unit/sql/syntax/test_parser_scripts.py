@@ -10,7 +10,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_text import run_parser_script
 
-SCRIPTS = sorted((Path(__file__).parents[2] / "scripts" / "parser").glob("*.txt"))
+SCRIPTS = sorted((Path(__file__).parents[3] / "scripts" / "parser").glob("*.txt"))
 
 
 @pytest.mark.parametrize("path", SCRIPTS, ids=lambda path: path.stem)

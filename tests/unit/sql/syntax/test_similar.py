@@ -20,7 +20,7 @@ from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_script import run_sql_script
 
-SCRIPTS = sorted((Path(__file__).parents[2] / "scripts" / "sql").glob("*.txt"))
+SCRIPTS = sorted((Path(__file__).parents[3] / "scripts" / "sql").glob("*.txt"))
 
 
 @pytest.fixture
