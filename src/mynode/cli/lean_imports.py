@@ -38,8 +38,8 @@ _OF_LIBRARIES: Final = """
     zoneinfo"""
 _OWN: Final = """
     backup.extraction cluster.survey mvcc.spill postgres.copying postgres.function_calls session.index_build
-    session.together sql.binding.definition_text sql.binding.ordered_sets sql.execution.alter_table
-    sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.execution.access_changes
+    session.together sql.binding.definition_text sql.binding.ordered_sets sql.ddl.alter_table
+    sql.binding.partial_assignments sql.catalog.facts sql.catalog.view_definition sql.ddl.access_changes
     sql.execution.frames sql.execution.subqueries sql.execution.windows sql.plan.explain sql.schema.alter_relation
     sql.schema.alter_table sql.schema.comments sql.schema.like sql.schema.schemas sql.schema.types
     sql.syntax.parser.alter sql.syntax.parser.copying sql.syntax.parser.merge sql.syntax.parser.types
@@ -58,7 +58,7 @@ _OWN: Final = """
     sql.optimizer.uncorrelate sql.optimizer.with_queries sql.optimizer.join_graph
     sql.syntax.parser.tables sql.syntax.parser.plain_rows sql.planning.plain_rows
     sql.binding.signatures sql.schema.sequences sql.syntax.padding sql.schema.indexes sql.schema.tables
-    sql.execution.batched_lookups sql.execution.schema_changes sql.binding.window_calls sql.execution.carried
+    sql.execution.batched_lookups sql.ddl.schema_changes sql.binding.window_calls sql.execution.carried
     sql.execution.copied sql.execution.foreign_keys sql.execution.prepared_calls sql.syntax.parser.indexes
     sql.execution.batched_subqueries sql.execution.digests sql.execution.variants"""
 POSTPONED: Final = (*_OF_LIBRARIES.split(), *(f"mynode.{name}" for name in _OWN.split()))

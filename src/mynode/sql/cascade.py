@@ -47,7 +47,7 @@ def follow(
     cascades: bool,
     restricted: Collection[Need],
 ) -> list[Notice]:
-    """See `execution.dependents.finish`. The `doubtful` dependents use whole rows that have other columns now."""
+    """See `ddl.dependents.finish`. The `doubtful` dependents use whole rows that have other columns now."""
     after = context.unrecorded_catalog()
     cascading = [each for each in lost if each.need not in restricted] if cascades else []
     losses = with_their_dependents(cascading, after)

@@ -43,11 +43,11 @@ from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.reliance import Reliance, reliance_of
 from mynode.sql.binding.session_context import SessionContext, in_session, session_context
 from mynode.sql.binding.whole_types import deep
+from mynode.sql.build import StatementBuilder as Builder
+from mynode.sql.ddl.dependents import with_dependents
 from mynode.sql.execution import copied, literal_casts, variants
-from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
-from mynode.sql.execution.dependents import with_dependents
 from mynode.sql.functions import row_versions
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries

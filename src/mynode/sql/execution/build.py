@@ -11,16 +11,12 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final, assert_never
 
 from mynode.base.process.imports import LargeLateModule
-from mynode.relation.catalog import Catalog, relation_keys
-from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
+from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.binding.late import hedging, partitions, routines
 from mynode.sql.execution import (
-    access_changes,
-    alter_table,
-    analyze,
     carried,
     changes,
     copied,
@@ -29,7 +25,6 @@ from mynode.sql.execution import (
     merge,
     numbered_rows,
     operators,
-    schema_changes,
     subqueries,
     with_changes,
 )
@@ -49,9 +44,7 @@ from mynode.sql.execution.context import (
 from mynode.sql.execution.output import Returning, long_ordinals, select, select_at_once
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.vectors.choice import is_large, picked_columns
-from mynode.sql.optimizer.costs import estimates_of
 from mynode.sql.optimizer.rewriting import tops_of
-from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import assigned_by, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
@@ -96,22 +89,22 @@ class Builder(QueryBuilder):
         return hedging.hedged(self.statement(node), node, knowledge, careful)
 
     def statement(self, node: plan.Plan) -> Execute:
-        """The function that executes the statement."""
+        """The function that executes a query or a change of rows."""
+        assert isinstance(node, plan.DataPlan)
         execute = self._statement(node)
-        if isinstance(node, plan.SchemaPlan):
-            execute = schema_changes.when_settled(execute)
-        elif isinstance(node, plan.DataPlan) and not isinstance(node, plan.Select):
+        if not isinstance(node, plan.Select):
             execute = with_changes.checking_unique(execute, self.tables.values())
+        return self._finished(execute)
+
+    def _finished(self, execute: Execute) -> Execute:
         if self._keeps_rows:
             execute = letting_go(execute)
         return typed_if_deep(execute) if self._is_deep else execute
 
-    def _statement(self, node: plan.Plan) -> Execute:
-        if isinstance(node, plan.CatalogChange):
-            return schema_changes.change_catalog(node)
+    def _statement(self, node: plan.DataPlan) -> Execute:
         if isinstance(node, (plan.Select, plan.Update, plan.Delete, plan.Merge)):
             self._read_whole.update(map(id, nodes_read_whole(node.input)))
-        elif isinstance(node, (plan.Insert, plan.CreateTableAs)):
+        elif isinstance(node, plan.Insert):
             self._stored_whole.update(map(id, nodes_read_whole(node.input)))
         if isinstance(node, plan.ChangePlan) and self._calls_writers:
             self._is_interleaved = True
@@ -150,43 +143,6 @@ class Builder(QueryBuilder):
                 return with_changes.with_changes(node, steps, main, uses_routines=self.uses_routines)
             case plan.Merge():
                 return self._merge(node)
-            case plan.CreateTableAs():
-                self._carried = carried.carried_in(node.input, set())
-                return schema_changes.create_table_as(node, self.query(node.input))
-            case plan.AlterTable():
-                return alter_table.alter_table(node)
-            case plan.Truncate(tables) if any(table.triggers for table in tables):
-                self.uses_routines = True
-                return routines.truncate(tables, alter_table.truncate(node))
-            case plan.Truncate():
-                return alter_table.truncate(node)
-            case plan.SetConstraints():
-                return schema_changes.set_constraints(node)
-            case plan.ChangeAccess(statement):
-                return access_changes.change_access(statement)
-            case plan.Notify(channel, payload):
-                return operators.notifying(channel, payload)
-            case plan.Compiled(execute):
-                self.uses_routines = True
-                return execute
-            case plan.LockTables():
-                return schema_changes.lock_tables(node)
-            case plan.Analyze():
-                return operators.analyzing(node)
-            case plan.Nothing(tag):
-                return schema_changes.nothing(tag)
-            case plan.ShowTables():
-                return select(
-                    operators.value_rows(_shown_tables),
-                    [0],
-                    tag="SHOW",
-                )
-            case plan.Explain(options=options) if options.analyze:
-                self._measures = True
-                return analyze.analyzed(self.statement(node.plan), node, estimates_of(node))
-            case plan.Explain():
-                lines = explain.explain(node, explain.Measures(estimates_of(node)))
-                return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
         assert_never(node)
 
     def _row_by_row(self, node: plan.ChangePlan) -> Execute:
@@ -468,13 +424,3 @@ def _fires_triggers(node: plan.ChangePlan) -> bool:
     return (
         node.table.may_fire("UPDATE", node.assigned) if isinstance(node, plan.Update) else node.table.may_fire("DELETE")
     )
-
-
-def _shown_tables(context: ExecutionContext) -> list[Row]:
-    return [_shown(key) for key in relation_keys(context.transaction) if schema_of(key) != INTERNAL]
-
-
-def _shown(key: RelationKey) -> Row:
-    """The name of a relation for SHOW TABLES, qualified unless its schema is on the search path."""
-    schema, name = schema_of(key), name_of(key)
-    return (name if schema in search_path() else f"{schema}.{name}",)

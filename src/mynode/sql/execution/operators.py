@@ -77,11 +77,6 @@ def _statistics() -> ModuleType:
         return import_module("mynode.sql.execution.statistics")
 
 
-def analyzing(node: plan.Analyze) -> Execute:
-    """ANALYZE."""
-    return without_rows(partial(_statistics().analyze_tables, node))
-
-
 def catalog_rows(name: str, unused: frozenset[int]) -> Batches:
     """All rows of a system table. The columns at the `unused` ordinals may have any value."""
     if name in LIVE_TABLES:

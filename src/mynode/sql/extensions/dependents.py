@@ -21,8 +21,8 @@ from mynode.sql.binding.names import TableNames, cascade_notices, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.catalog.index_methods import inverted_classes
+from mynode.sql.ddl.dependents import finish, has_cascade
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import finish, has_cascade
 from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted

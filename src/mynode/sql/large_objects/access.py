@@ -15,8 +15,8 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import FIRST_IDENTITY, OF_LARGE_OBJECTS, OWNERSHIP, Role, identity
 from mynode.sql import plan
 from mynode.sql.binding.privileges import current_role, is_granted, is_member, rights_among
+from mynode.sql.ddl.grants import Granting
 from mynode.sql.execution.context import ExecutionContext, without_rows
-from mynode.sql.execution.grants import Granting
 from mynode.sql.large_objects.store import LargeObject, Store, missing
 from mynode.sql.plan.result import Completion
 from mynode.values.text import parse_text

@@ -31,9 +31,9 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.ddl.alter_table import emptied
 from mynode.sql.engine import nested, parsed_from
 from mynode.sql.execution.acting import as_owner
-from mynode.sql.execution.alter_table import emptied
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.execution.spool import Spool

@@ -20,9 +20,9 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.whole_types import whole_of
+from mynode.sql.ddl.dependents import finish
+from mynode.sql.ddl.schema_changes import when_settled
 from mynode.sql.execution.context import Execution, ExecutionContext
-from mynode.sql.execution.dependents import finish
-from mynode.sql.execution.schema_changes import when_settled
 from mynode.sql.materialized import refresh, syntax
 from mynode.sql.plan.result import Completion
 from mynode.sql.schema.tables import table_of_query

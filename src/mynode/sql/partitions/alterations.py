@@ -25,9 +25,9 @@ from mynode.relation.schema import Check, ForeignKey, Index, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
+from mynode.sql.ddl.dependents import has_cascade
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import has_cascade
 from mynode.sql.partitions.definitions import attach, check_referenced, column_definition, detach, referring, touch
 from mynode.sql.partitions.inheritance import (
     INHERITING,

@@ -30,8 +30,8 @@ from mynode.relation.schema import NO_ID, Check, ForeignKey, Index, KeyColumn, T
 from mynode.sql import engine, plan
 from mynode.sql.binding.index_expressions import column_names, shown_expression, shown_keys
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.ddl.schema_changes import create_index
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.schema_changes import create_index
 from mynode.sql.partitions.tree import Node, ordinals_in
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.schema.alter_table import OrderedAlterTable

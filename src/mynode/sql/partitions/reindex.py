@@ -28,8 +28,8 @@ from mynode.sql.binding.late import extensions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.index_methods import inverted_classes
+from mynode.sql.ddl.schema_changes import when_settled
 from mynode.sql.execution.context import ExecutionContext, without_rows
-from mynode.sql.execution.schema_changes import when_settled
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.placement import place_rows
 from mynode.sql.partitions.tree import node_of, with_partitions

@@ -517,7 +517,7 @@ class LockTables(Frozen):
 
 
 class ChangeAccess(Frozen):
-    """Changes roles, privileges or owners. This needs no plan; see `execution.access_changes`."""
+    """Changes roles, privileges or owners. This needs no plan; see `ddl.access_changes`."""
 
     statement: ast.AccessChange
 

@@ -12,8 +12,8 @@ from mynode.relation.schema import Policy, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, role_named
+from mynode.sql.ddl.dependents import finish
 from mynode.sql.execution.context import ExecutionContext, without_rows
-from mynode.sql.execution.dependents import finish
 from mynode.sql.plan.result import Completion
 from mynode.sql.schema.views import define_view
 from mynode.sql.syntax import ast

@@ -10,8 +10,8 @@ from mynode.relation.routines import Routine, Trigger, TypeReference
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
+from mynode.sql.ddl.dependents import finish
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.execution.dependents import finish
 
 
 def all_triggers(catalog: Catalog) -> Iterator[tuple[Table | View, Trigger]]:

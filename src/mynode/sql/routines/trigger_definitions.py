@@ -24,8 +24,8 @@ from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.binding.stored_expressions import bind_when
+from mynode.sql.ddl.dependents import finish
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.dependents import finish
 from mynode.sql.plan.expressions import columns_in
 from mynode.sql.routines import syntax
 from mynode.sql.routines.data_types import TRIGGER

@@ -390,7 +390,7 @@ def _renamed(action: ast.RenameLabel, enum: int, type_: SqlType, value: Value) -
 
 
 def _without_lost_indexes(table: Table, altered: int, action: ast.ChangeAttributes) -> Table:
-    """The rewrite would build these indexes, so they cannot wait for `execution.dependents`."""
+    """The rewrite would build these indexes, so they cannot wait for `ddl.dependents`."""
     slots = next((part.slots for column in table.columns for part in column.type.parts() if part.oid == altered), None)
     for index in table.indexes if slots is not None else ():
         uses = (use for text in index.expressions for use in uses_in(text))

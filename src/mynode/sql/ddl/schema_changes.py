@@ -41,7 +41,7 @@ from mynode.relation.schema import Sequence, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import current_role
-from mynode.sql.execution import alter_table
+from mynode.sql.ddl import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
 from mynode.sql.functions.sequences import continued

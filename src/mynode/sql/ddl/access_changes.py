@@ -52,9 +52,9 @@ from mynode.sql.binding.privileges import (
 )
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.tables import system_table
+from mynode.sql.ddl.grants import Granting
+from mynode.sql.ddl.role_changes import change_role
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
-from mynode.sql.execution.grants import Granting
-from mynode.sql.execution.role_changes import change_role
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast

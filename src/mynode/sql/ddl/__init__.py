@@ -1,0 +1,1 @@
+"""Statements that change the catalog or maintain tables: CREATE, ALTER, DROP, GRANT, TRUNCATE and ANALYZE."""
