@@ -17,7 +17,7 @@ from mynode.sql.binding.derivation import CONFLICT, merged, own_collation
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.whole_types import deep, whole_type
 from mynode.sql.collations.objects import default_collation, effective
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.functions.registry import resolve_aggregate, resolve_operator
 from mynode.sql.plan.expressions import AggregateCall, Call, Expression
 from mynode.values.arrays import change_elements
@@ -123,7 +123,7 @@ def _with_strings(collate: Collator, document: Jsonb) -> Jsonb:
 @interned
 def _sort_function(source: SqlType, target: SqlType, default: Collating) -> Function | None:
     convert = _converter(source, target, default)
-    return convert and Function(SORT_KEY, (source,), target, convert)
+    return convert and Function(SORT_KEY, (source,), target, convert, failure=Failure.NEVER)
 
 
 def sort_function(type_: SqlType, operands: Sequence[Expression], position: int) -> Function | None:

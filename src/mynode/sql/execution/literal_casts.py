@@ -16,7 +16,7 @@ from typing import TypeAlias
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.plan.effects import can_fail
 from mynode.sql.plan.expressions import Call, Constant, Expression, ParameterValue, walk
 from mynode.values.types import Row, Value
 
@@ -36,14 +36,10 @@ def checks(casts: Iterable[Call], node: plan.Plan, has_written: bool) -> tuple[C
     elif has_written and isinstance(node, plan.Update) and isinstance(node.input, plan.Project):
         computed = node.input.values
     skipped = set(_calls_in(computed))
-    others = (each for each in with_pauses(casts) if each not in skipped and _can_fail(each))
+    others = (each for each in with_pauses(casts) if each not in skipped and can_fail(each))
     wanted = dict.fromkeys(each for each in others if all(map(_is_bound, walk(each))))
     inner = set(_calls_in(argument for each in wanted for argument in each.arguments))
     return tuple(_compiled(each) for each in wanted if each not in inner)
-
-
-def _can_fail(cast: Call) -> bool:
-    return cast.function.inline is None and not is_widening(cast)
 
 
 def _is_bound(part: Expression) -> bool:

@@ -24,7 +24,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.functions.array_sets import contains, overlaps
 from mynode.sql.functions.comparison import EQUALITY, INEQUALITY, as_in_python, is_folded
-from mynode.sql.functions.function import Aggregate, Function, Implementation
+from mynode.sql.functions.function import Aggregate, Failure, Function, Implementation
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import (
     MAX_DIMENSIONS,
@@ -340,7 +340,7 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
     open_function = partial(Function, strict=False, nullable=True)
     if element not in REGISTERED and is_comparable(element):
         yield from _comparisons(array)
-        yield operator("@>", pair, BOOLEAN, contains)
+        yield operator("@>", pair, BOOLEAN, contains, failure=Failure.AT_LIMITS)
         yield operator("<@", pair, BOOLEAN, lambda left, right: contains(right, left))
         yield operator("&&", pair, BOOLEAN, overlaps)
     if is_comparable(element):
@@ -483,7 +483,8 @@ def compared_with_elements(compare: Function, array: SqlType, *, with_all: bool)
     word = "ALL" if with_all else "ANY"
     if compare.takes_context:
         raise FeatureNotSupportedError(f"{compare.name} {word} (array) is not supported")
-    return Function(f"{compare.name} {word}", (compare.parameters[0], array), BOOLEAN, run, strict=False, nullable=True)
+    name, types = f"{compare.name} {word}", (compare.parameters[0], array)
+    return Function(name, types, BOOLEAN, run, strict=False, nullable=True, failure=compare.failure)
 
 
 BOXING: Final = "({0},)"
@@ -493,7 +494,7 @@ BOXING: Final = "({0},)"
 @interned
 def boxing(element: SqlType) -> Function:
     """The function from a value to a tuple with only this value. NULL becomes `(None,)`."""
-    return Function("", (element,), RECORD, lambda value: (value,), BOXING, strict=False)
+    return Function("", (element,), RECORD, lambda value: (value,), BOXING, strict=False, failure=Failure.NEVER)
 
 
 # --- aggregates ------------------------------------------------------------------------------------------------------
@@ -529,6 +530,7 @@ def _array_agg(
         nullable=True,
         keeps_values=True,
         takes_nulls=True,
+        failure=Failure.ANY if make is _stacked else Failure.AT_LIMITS,
     )
 
 

@@ -10,7 +10,7 @@ from typing import Final
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, StringLengthMismatchError
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.functions.strings import STRINGS
 from mynode.values.bit_strings import bits_of
 from mynode.values.types import BIGINT, BIT, INTEGER, TEXT, VARBIT, SqlType
@@ -80,6 +80,15 @@ BIT_STRINGS: Final = (
     Function("set_bit", (BIT, BIGINT, INTEGER), BIT, _set_bit),
 )
 BIT_AGGREGATES: Final = tuple(
-    Aggregate(f"bit_{name}", BIT, BIT, None, partial(_folded, partial(_combined, name, each)), lambda bits: bits, True)
+    Aggregate(
+        f"bit_{name}",
+        BIT,
+        BIT,
+        None,
+        partial(_folded, partial(_combined, name, each)),
+        lambda bits: bits,
+        True,
+        failure=Failure.ANY,
+    )
     for _, name, each in _OPERATIONS
 )

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any, Final
 
 from mynode.base.interned import interned
-from mynode.sql.functions.function import Function, Implementation
+from mynode.sql.functions.function import Failure, Function, Implementation
 from mynode.sql.functions.object_names import object_reader
 from mynode.values.arrays import change_elements, parse_array
 from mynode.values.casts import Cast, CastLevel
@@ -17,6 +17,7 @@ from mynode.values.text import parse_text
 from mynode.values.types import (
     FLOAT,
     INTEGERS,
+    NUMERIC,
     REGISTERED,
     TEXT,
     TEXTS,
@@ -26,6 +27,7 @@ from mynode.values.types import (
     VECTORS,
     Category,
     SqlType,
+    is_collatable,
 )
 
 CAST_SYMBOL: Final = "::"
@@ -45,7 +47,16 @@ def cast_function(cast: Cast) -> Function:
         return Function(name, (cast.source,), cast.target, _objects_reader(cast), takes_context=True)
     is_float = cast.source in INTEGERS and cast.target is FLOAT
     inline = "float({0})" if is_float else "{0}" if is_same_value(cast) and cast.source not in VECTORS else None
-    return Function(name, (cast.source,), cast.target, cast.convert, inline)
+    failure = Failure.NEVER if is_float or _always_fits(cast.source, cast.target) else Failure.ANY
+    return Function(name, (cast.source,), cast.target, cast.convert, inline, failure=failure)
+
+
+def _always_fits(source: SqlType, target: SqlType) -> bool:
+    """Whether the cast widens an integer, or only gives a text its sort key or takes that off."""
+    if source in INTEGERS:
+        return target is NUMERIC or (target in INTEGERS and source.length <= target.length)
+    is_text = all(is_collatable(each) and each.element is None for each in (source, target))
+    return is_text and str(target) == str(TEXT) and (source.is_keyed or target.is_keyed)
 
 
 def _objects_reader(cast: Cast) -> Implementation:

@@ -4,14 +4,34 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass, replace
+from enum import Enum, auto
 from functools import partial
-from typing import Any, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.relation.routines import Routine
 from mynode.values.types import SqlType, Value
 
 Implementation: TypeAlias = Callable[..., Value]
 """Gets the arguments as Python values of the declared types. Raises `SqlError`."""
+
+_COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
+
+
+class Failure(Enum):
+    """For which arguments a function raises an error. `plan.effects` derives from it what the optimizer may do.
+
+    | member     | fails                                                        | for example         |
+    |------------|--------------------------------------------------------------|---------------------|
+    | NEVER      | for none, and so is leakproof                                | `a < b`, `now()`    |
+    | AT_LIMITS  | only if a value is too large for the implementation          | `price * 0.9`       |
+    | BY_PATTERN | only if the LIKE pattern after the first argument is invalid | `name LIKE pattern` |
+    | ANY        | for any, as far as the optimizer knows                       | `a / b`, `a + 1`    |
+    """
+
+    NEVER = auto()
+    AT_LIMITS = auto()
+    BY_PATTERN = auto()
+    ANY = auto()
 
 
 @dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
@@ -35,6 +55,7 @@ class Function:
         routine: the definition of a user-defined function.
         extension: the extension to which it belongs.
         is_query: it stands for the sub-query of an `InitPlan`, and can be called only below that node.
+        failure: when it raises an error. A comparison never does, and neither does a function that returns its operand.
     """
 
     name: str
@@ -53,6 +74,16 @@ class Function:
     routine: Routine | None = None
     extension: str | None = None
     is_query: bool = False
+    failure: Failure = Failure.ANY
+
+    def __post_init__(self) -> None:
+        if self.is_comparison or self.inline == "{0}":
+            object.__setattr__(self, "failure", Failure.NEVER)
+
+    @property
+    def is_comparison(self) -> bool:
+        """Whether it is one of the six built-in comparisons."""
+        return self.is_operator and self.name in _COMPARISONS
 
     @property
     def label(self) -> str:
@@ -89,6 +120,7 @@ class Aggregate:
         takes_context: `step` needs the execution context. The executor calls `bound_to` first.
         then: a function that the binder calls on the result: the final function of a user-defined aggregate.
         whole: the whole type of a user-defined aggregate's value, after `then`.
+        failure: when it raises an error. For most, only a result that is too large is one.
     """
 
     name: str
@@ -108,6 +140,7 @@ class Aggregate:
     takes_context: bool = False
     then: Function | None = None
     whole: SqlType | None = None
+    failure: Failure = Failure.AT_LIMITS
 
     def bound_to(self, context: object) -> Aggregate:
         """The aggregate for one execution."""

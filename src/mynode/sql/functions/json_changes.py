@@ -14,7 +14,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
     StatementTooComplexError,
 )
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.json_reading import SCALARS, all_members, member
 from mynode.values import short_json
 from mynode.values.arrays import Array, dimensions
@@ -190,7 +190,7 @@ _NEXT_LINE: Final = "\n    "
 
 JSON_CHANGES: Final = (
     *(
-        Function(name, (JSONB, other), result, run, is_operator=name == symbol)
+        Function(name, (JSONB, other), result, run, is_operator=name == symbol, failure=failure)
         for symbol, function, other, result, run in (
             ("@>", "jsonb_contains", JSONB, BOOLEAN, contains),
             ("<@", "jsonb_contained", JSONB, BOOLEAN, lambda inner, outer: contains(outer, inner)),
@@ -203,6 +203,7 @@ JSON_CHANGES: Final = (
             ("-", "jsonb_delete", INTEGER, JSONB, _without_element),
         )
         for name in (symbol, function)
+        for failure in (Failure.AT_LIMITS if result is BOOLEAN else Failure.ANY,)
     ),
     Function("jsonb_strip_nulls", (JSONB,), JSONB, _without_nulls),
     Function("json_strip_nulls", (JSON,), JSON, _without_nulls_and_spaces),

@@ -14,7 +14,7 @@ from typing import Any, Final
 
 from mynode.base.limits import MIB, PORTION
 from mynode.base.sql_errors import InvalidParameterValueError
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.series import returning
 from mynode.values import short_json
 from mynode.values.arrays import Array
@@ -147,9 +147,11 @@ def _as_text(find: Callable[..., str | None]) -> Callable[..., str | None]:
 
 
 def _operators(type_: SqlType) -> Iterator[Function]:
+    failure = Failure.AT_LIMITS if type_ is JSONB else Failure.ANY  # A JSON text can hold an invalid escape.
+    operator = partial(Function, nullable=True, is_operator=True, failure=failure)
     for symbol, by, find in (("->", TEXT, _field), ("->", INTEGER, _item), ("#>", TEXT_ARRAY, path_of)):
-        yield Function(symbol, (type_, by), type_, _as_document(find), nullable=True, is_operator=True)
-        yield Function(f"{symbol}>", (type_, by), TEXT, _as_text(find), nullable=True, is_operator=True)
+        yield operator(symbol, (type_, by), type_, _as_document(find))
+        yield operator(f"{symbol}>", (type_, by), TEXT, _as_text(find))
 
 
 # --- functions -------------------------------------------------------------------------------------------------------
@@ -216,7 +218,7 @@ def _members(document: Json) -> Iterable[tuple[str, str]]:
 
 def _functions(type_: SqlType) -> Iterator[Function]:
     prefix = type_.name
-    yield Function(f"{prefix}_typeof", (type_,), TEXT, _typeof)
+    yield Function(f"{prefix}_typeof", (type_,), TEXT, _typeof, failure=Failure.NEVER)
     yield Function(f"{prefix}_array_length", (type_,), INTEGER, _length)
     for suffix, result, find in (("", type_, _as_document(path_of)), ("_text", TEXT, _as_text(path_of))):
         extract = partial(_extracted, find)

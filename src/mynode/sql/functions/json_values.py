@@ -19,7 +19,7 @@ from mynode.base.limits import MAX_JSON_DEPTH, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
 from mynode.sql.functions.arrays import gather
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.values.arrays import Array, dimensions
 from mynode.values.datetimes import format_datetime
 from mynode.values.documents import Json, Jsonb
@@ -274,7 +274,9 @@ def _aggregates() -> Iterator[Aggregate]:
     yield with_nulls("jsonb_agg", None, JSONB, None, gather, _finish_jsonb)
     for prefix, type_, make in _BOTH:
         in_braces = partial(_finish, make=make, around=("{ ", " }"))
-        yield with_nulls(f"{prefix}_object_agg", ANY, type_, None, _gather_pairs, in_braces, second=ANY)
+        yield with_nulls(
+            f"{prefix}_object_agg", ANY, type_, None, _gather_pairs, in_braces, second=ANY, failure=Failure.ANY
+        )
 
 
 JSON_AGGREGATES: Final = tuple(_aggregates())

@@ -14,7 +14,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DivisionByZeroError, InvalidArgumentForPowerError, NumericOutOfRangeError
-from mynode.sql.functions.function import Function, Implementation
+from mynode.sql.functions.function import Failure, Function, Implementation
 from mynode.values.numeric import (
     EXACT,
     MAX_SCALE,
@@ -200,7 +200,8 @@ def _operators() -> list[Function]:
     pair, single = (NUMERIC, NUMERIC), (NUMERIC,)
 
     def of(name: str, types: tuple[SqlType, ...], run: Implementation, inline: str | None = None) -> Function:
-        return Function(name, types, NUMERIC, run, inline, is_operator=True)
+        failure = Failure.ANY if name in ("/", "%") else Failure.AT_LIMITS
+        return Function(name, types, NUMERIC, run, inline, is_operator=True, failure=failure)
 
     return [
         of("+", pair, add),

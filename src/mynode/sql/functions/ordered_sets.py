@@ -19,7 +19,7 @@ from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.sql.functions.aggregates import MODE
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.functions.intervals import add, multiply, subtract
 from mynode.values.arrays import change_elements
 from mynode.values.casts import CastLevel, find_cast
@@ -79,7 +79,17 @@ def percentile(name: str, value: SqlType, *, of_many: bool) -> Aggregate | None:
         return None
     finish = partial(_finish, choose=_discrete if is_discrete else _continuous)
     return Aggregate(
-        name, type_, result, None, _add, finish, nullable=True, keeps_values=True, second=fractions, picks=True
+        name,
+        type_,
+        result,
+        None,
+        _add,
+        finish,
+        nullable=True,
+        keeps_values=True,
+        second=fractions,
+        picks=True,
+        failure=Failure.ANY,
     )
 
 

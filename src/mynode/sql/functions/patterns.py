@@ -24,7 +24,7 @@ from typing import Final, NamedTuple
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidEscapeSequenceError, ProgramLimitExceededError
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.strings import replace
 from mynode.values.portions import change, find, lower, portions, split
 from mynode.values.types import BOOLEAN, TEXT
@@ -244,13 +244,15 @@ def _searched(text: str, segment: _Segment, cursor: int) -> int:
 def _operator(symbol: str) -> Function:
     """LIKE as an operator, for `LIKE ANY (array)`."""
     test, is_negated = ilike if "*" in symbol else like, "!" in symbol
-    return Function(
-        symbol, (TEXT, TEXT), BOOLEAN, lambda text, pattern: test(text, pattern, "\\") != is_negated, is_operator=True
-    )
+
+    def run(text: str, pattern: str) -> bool:
+        return test(text, pattern, "\\") != is_negated
+
+    return Function(symbol, (TEXT, TEXT), BOOLEAN, run, is_operator=True, failure=Failure.BY_PATTERN)
 
 
 PATTERNS: Final = (
     *map(_operator, ("~~", "~~*", "!~~", "!~~*")),
-    Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like),
-    Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike),
+    Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like, failure=Failure.BY_PATTERN),
+    Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike, failure=Failure.BY_PATTERN),
 )

@@ -12,7 +12,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
     SubstringError,
 )
-from mynode.sql.functions.function import Function, Implementation
+from mynode.sql.functions.function import Failure, Function, Implementation
 from mynode.values.portions import (
     change,
     find,
@@ -157,14 +157,14 @@ def octet_length(text: str) -> int:
 
 
 STRINGS: Final = (
-    Function("||", (TEXT, TEXT), TEXT, concatenate, is_operator=True),
-    Function("length", (TEXT,), INTEGER, len, "len({0})"),
-    Function("char_length", (TEXT,), INTEGER, len, "len({0})"),
-    Function("character_length", (TEXT,), INTEGER, len, "len({0})"),
+    Function("||", (TEXT, TEXT), TEXT, concatenate, is_operator=True, failure=Failure.AT_LIMITS),
+    Function("length", (TEXT,), INTEGER, len, "len({0})", failure=Failure.NEVER),
+    Function("char_length", (TEXT,), INTEGER, len, "len({0})", failure=Failure.NEVER),
+    Function("character_length", (TEXT,), INTEGER, len, "len({0})", failure=Failure.NEVER),
     Function("octet_length", (TEXT,), INTEGER, octet_length),
     Function("bit_length", (TEXT,), INTEGER, lambda text: 8 * octet_length(text)),
-    Function("lower", (TEXT,), TEXT, lower),
-    Function("upper", (TEXT,), TEXT, upper),
+    Function("lower", (TEXT,), TEXT, lower, failure=Failure.AT_LIMITS),
+    Function("upper", (TEXT,), TEXT, upper, failure=Failure.AT_LIMITS),
     Function("substr", (TEXT, INTEGER), TEXT, substring_from),
     Function("substr", (TEXT, INTEGER, INTEGER), TEXT, substring),
     Function("substring", (TEXT, INTEGER), TEXT, substring_from),
@@ -186,5 +186,5 @@ STRINGS: Final = (
     Function("repeat", (TEXT, INTEGER), TEXT, repeat),
     Function("reverse", (TEXT,), TEXT, reverse),
     Function("strpos", (TEXT, TEXT), INTEGER, position),
-    Function("starts_with", (TEXT, TEXT), BOOLEAN, str.startswith),
+    Function("starts_with", (TEXT, TEXT), BOOLEAN, str.startswith, failure=Failure.NEVER),
 )

@@ -25,7 +25,7 @@ from mynode.relation.names import for_role, search_path, use_search_path
 from mynode.relation.roles import DEFINER, GUARDED_SETTINGS, OPERATOR, Identity, identity, use_identity
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Failure, Function
 from mynode.values.time_zones import session_zone, to_local
 from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
 
@@ -309,10 +309,10 @@ SYSTEM: Final = (
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
     Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),
     *(
-        Function(name, (), TIMESTAMPTZ, _now, takes_context=True)
+        Function(name, (), TIMESTAMPTZ, _now, takes_context=True, failure=Failure.NEVER)
         for name in ("now", "current_timestamp", "transaction_timestamp")
     ),
-    Function("statement_timestamp", (), TIMESTAMPTZ, _statement_time, takes_context=True),
+    Function("statement_timestamp", (), TIMESTAMPTZ, _statement_time, takes_context=True, failure=Failure.NEVER),
     Function("clock_timestamp", (), TIMESTAMPTZ, _clock, takes_context=True, volatile=True),
     Function("current_date", (), DATE, _today, takes_context=True),
     Function("localtimestamp", (), TIMESTAMP, _local_now, takes_context=True),

@@ -15,20 +15,18 @@ copied, because another part of the OR may be what keeps a computation such as `
 from __future__ import annotations
 
 from collections.abc import Iterator, Set
-from typing import TypeGuard
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.binding.collating import changes_keys, without_variant
+from mynode.sql.binding.collating import without_variant
 from mynode.sql.binding.row_values import COMPARISONS
-from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.patterns import PATTERNS, cannot_fail
+from mynode.sql.functions.patterns import PATTERNS
 from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.plan.effects import is_safe
+from mynode.sql.plan.effects import is_widening as is_widening
 from mynode.sql.plan.expressions import (
     And,
     Call,
-    ColumnValue,
-    Constant,
     Expression,
     InList,
     IsDistinct,
@@ -36,8 +34,6 @@ from mynode.sql.plan.expressions import (
     IsTruth,
     Not,
     Or,
-    OuterValue,
-    ParameterValue,
     PlanColumn,
     children,
     columns_in,
@@ -45,7 +41,8 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     is_volatile,
 )
-from mynode.values.types import INTEGERS, NUMERIC, TEXT
+
+is_plain = is_safe
 
 
 def compared(condition: Expression) -> Iterator[Expression]:
@@ -60,11 +57,6 @@ def compared(condition: Expression) -> Iterator[Expression]:
         yield condition
 
 
-def is_plain(condition: Expression) -> bool:
-    """Whether the condition can neither fail nor have an effect."""
-    return all(map(_is_harmless, compared(condition)))
-
-
 def is_like(function: Function) -> bool:
     """Whether it is LIKE or ILIKE, for any collation."""
     return function in PATTERNS or (
@@ -72,33 +64,12 @@ def is_like(function: Function) -> bool:
     )
 
 
-def _is_column(text: Expression) -> bool:
-    return isinstance(text.arguments[0] if isinstance(text, Call) and changes_keys(text) else text, ColumnValue)
-
-
-def _is_harmless(part: Expression) -> bool:
-    match part:
-        case Call(function, (text, Constant(str(pattern)), *escape)) if is_like(function) and _is_column(text):
-            return escape in ([], [Constant("\\", TEXT)]) and cannot_fail(pattern)
-    if is_widening(part) or (isinstance(part, Call) and changes_keys(part)):
-        return _is_harmless(part.arguments[0])
-    return isinstance(part, (ColumnValue, Constant, ParameterValue, OuterValue))
-
-
-def is_widening(value: Expression) -> TypeGuard[Call]:
-    """Whether it is the cast of an integer to a type that has all its values."""
-    match value:
-        case Call(function, (operand,)) if function.name == f"{CAST_SYMBOL}{value.type}" and operand.type in INTEGERS:
-            return value.type is NUMERIC or (value.type in INTEGERS and operand.type.length <= value.type.length)
-    return False
-
-
 def factored(condition: Expression) -> tuple[Expression, ...]:
     """Conditions that together mean the same: for an OR, those that all its operands have, and the rest."""
     if not isinstance(condition, Or) or is_volatile(condition):
         return (condition,)
     first, *others = operands = [conjuncts(operand) for operand in condition.operands]
-    common = [part for part in first if is_plain(part) and all(part in other for other in with_pauses(others))]
+    common = [part for part in first if is_safe(part) and all(part in other for other in with_pauses(others))]
     if not common:
         return (condition,)
     rests = [conjunction(tuple(part for part in parts if part not in common)) for parts in with_pauses(operands)]
@@ -123,4 +94,4 @@ def implied(condition: Expression, columns: Set[PlanColumn]) -> Expression | Non
 
 def _is_about(condition: Expression, columns: Set[PlanColumn]) -> bool:
     used = columns_in(condition)
-    return bool(used) and used <= columns and is_plain(condition)
+    return bool(used) and used <= columns and is_safe(condition)

@@ -32,7 +32,7 @@ from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.binding.whole_types import collation_of
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression
 from mynode.sql.routines import syntax
 from mynode.sql.routines.activation import running_in
@@ -129,6 +129,7 @@ def _aggregate(choice: Choice, catalog: Catalog, collation: Collating | None) ->
         takes_context=True,
         then=then,
         whole=None if choice.result is None else choice.result.whole,
+        failure=Failure.ANY,
     )
 
 

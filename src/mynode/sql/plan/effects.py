@@ -1,0 +1,160 @@
+"""Whether an expression or a plan has effects, and whether it can fail. No other module decides this.
+
+A rule that drops, repeats or moves a computation must ask first. The answers come from two attributes of each function,
+`Function.volatile` and `Function.failure`:
+
+| if a rule wants to                                    | it needs                     |
+|-------------------------------------------------------|------------------------------|
+| drop, merge, repeat or move a computation             | not `is_volatile`            |
+| compute it for more rows than the statement asked for | not `can_fail_for_some_rows` |
+| compute it although a guard such as `$1 <> ''` fails  | `is_safe`                    |
+| compute it for rows that a policy or a view hides     | `is_leakproof`               |
+
+Each line also needs those above it. When in doubt, the answer is the one that forbids the change.
+"""
+
+from __future__ import annotations
+
+from enum import IntEnum
+from typing import Final, TypeGuard
+
+from mynode.base.pausing import with_pauses
+from mynode.sql import plan
+from mynode.sql.functions.conversions import CAST_SYMBOL
+from mynode.sql.functions.function import Aggregate, Failure
+from mynode.sql.functions.patterns import cannot_fail
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    OuterValue,
+    WindowCall,
+    children,
+    is_steady,
+)
+from mynode.sql.plan.expressions import is_volatile as is_volatile
+from mynode.sql.plan.parts import calls_volatile, expressions, nodes
+from mynode.values.types import INTEGERS, NUMERIC, TEXT
+
+_BACKSLASH: Final = Constant("\\", TEXT)
+
+
+class _Risk(IntEnum):
+    """What can go wrong in an expression. It has the highest risk of its parts."""
+
+    NONE = 0
+    NO_ERROR = 1
+    """It cannot fail, but its time depends on the values too much for it to be leakproof: `name LIKE 'a%b%'`."""
+    NOT_BY_ROW = 2
+    """It fails for all rows or for none, as `$1::int` does, or only for values that are too large to handle."""
+    BY_ROW = 3
+
+
+def can_fail(value: Expression) -> bool:
+    """Whether any error is possible."""
+    return _risk(value) >= _Risk.NOT_BY_ROW
+
+
+def can_fail_for_some_rows(value: Expression) -> bool:
+    """Whether an error can depend on the row or the outer row, as in `1 / a`. Limits of size do not count."""
+    return _risk(value) is _Risk.BY_ROW
+
+
+def is_safe(value: Expression) -> bool:
+    """Whether it can neither fail nor have an effect."""
+    return not can_fail(value) and not is_volatile(value)
+
+
+def is_leakproof(value: Expression) -> bool:
+    """Whether computing it reveals nothing about a row, except by the result."""
+    return _risk(value) is _Risk.NONE and not is_volatile(value)
+
+
+def is_widening(value: Expression) -> TypeGuard[Call]:
+    """Whether it is the cast of an integer to a type that has all its values. It keeps order and equality."""
+    match value:
+        case Call(function, (operand,)) if operand.type in INTEGERS and function.failure is Failure.NEVER:
+            return function.name.startswith(CAST_SYMBOL) and (value.type is NUMERIC or value.type in INTEGERS)
+    return False
+
+
+def _risk(value: Expression) -> _Risk:
+    risk = _own_risk(value)
+    for part in children(value):
+        if risk is _Risk.BY_ROW:
+            break
+        risk = max(risk, _risk(part))
+    return risk
+
+
+def _own_risk(value: Expression) -> _Risk:
+    match value:
+        case Call():
+            return _risk_of_call(value)
+        case ColumnValue() | OuterValue() if value.column.deferred:
+            return _Risk.BY_ROW
+        case AggregateCall():
+            return _risk_of_aggregate(value.aggregate)
+        case WindowCall(function, arguments, frame=frame):
+            if frame.start.offset is not None or frame.end.offset is not None:
+                return _Risk.BY_ROW
+            if isinstance(function, Aggregate):
+                return _risk_of_aggregate(function)
+            return _Risk.BY_ROW if arguments else _Risk.NONE
+    return _Risk.NONE
+
+
+def _risk_of_aggregate(aggregate: Aggregate) -> _Risk:
+    return _Risk.BY_ROW if aggregate.failure is Failure.ANY else _Risk.NOT_BY_ROW
+
+
+def _risk_of_call(call: Call) -> _Risk:
+    match call.function.failure, call.arguments:
+        case Failure.NEVER, _:
+            return _Risk.NONE
+        case Failure.AT_LIMITS, _:
+            return _Risk.NOT_BY_ROW
+        case Failure.BY_PATTERN, (_, Constant(str(pattern)), *escape) if escape in ([], [_BACKSLASH]):
+            return _Risk.NO_ERROR if cannot_fail(pattern) else _Risk.BY_ROW
+        case Failure.BY_PATTERN, (_, *pattern) if all(map(is_steady, pattern)):
+            return _Risk.NOT_BY_ROW
+    return _Risk.NOT_BY_ROW if is_steady(call) and call.function.routine is None else _Risk.BY_ROW
+
+
+# --- plans ------------------------------------------------------------------------------------------------------------
+
+
+def plan_is_volatile(query: plan.QueryNode) -> bool:
+    """Whether the plan may have effects, so that it must be neither shared, repeated nor dropped."""
+    return calls_volatile(query)
+
+
+def plan_can_fail_for_some_rows(query: plan.QueryNode) -> bool:
+    """Whether running the plan for more rows, or for more outer rows, could raise an error."""
+    return any(map(node_can_fail_for_some_rows, with_pauses(nodes(query))))
+
+
+def node_can_fail_for_some_rows(node: plan.QueryNode) -> bool:
+    """Like `plan_can_fail_for_some_rows`, for the node's own work without that of its inputs."""
+    match node:
+        case plan.FunctionRows() if not plan.returns_last_rows(node):
+            return True
+        case plan.Recursion():  # It may not end.
+            return True
+        case plan.Limit(limit=limit, offset=offset) | plan.TiedLimit(limit=limit, offset=offset):
+            if not all(count is None or is_steady(count) for count in (limit, offset)):  # It may be negative.
+                return True
+        case plan.Apply(question=plan.OnlyValue() | plan.OnlyRow()) if not _has_at_most_one_row(node.subquery):
+            return True
+    return any(map(can_fail_for_some_rows, expressions(node)))
+
+
+def _has_at_most_one_row(query: plan.QueryNode) -> bool:
+    match query:
+        case plan.Aggregation(keys=()) | plan.Limit(limit=Constant(0 | 1)) | plan.ValueRows(() | (_,)):
+            return True
+        case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply():
+            return _has_at_most_one_row(query.input)
+    return False
