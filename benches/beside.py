@@ -38,7 +38,9 @@ def processor_seconds(launcher: int) -> list[float]:
 def measure(target: Target, launcher: int, workload: str, seconds: int) -> Figures:
     before = processor_seconds(launcher)
     rate = target.rate(workload, seconds)
-    used = [1e6 * (now - then) / (rate * seconds) for then, now in zip(before, processor_seconds(launcher), strict=True)]
+    used = [
+        1e6 * (now - then) / (rate * seconds) for then, now in zip(before, processor_seconds(launcher), strict=True)
+    ]
     return Figures(rate, max(used), sum(used))
 
 

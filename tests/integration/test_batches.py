@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from typing import Any
-from unittest.mock import create_autospec
 
 import pytest
 import trio
@@ -17,7 +16,6 @@ from mynode.raft.core import RaftCore
 from mynode.session import batch
 from mynode.session.api import CancelRequest
 from mynode.session.session import Session
-from mynode.session.short import Shortcut
 from mynode.session.statistics import StatementCounts
 from mynode.sql.execution import literal_casts
 from mynode.sql.plan.expressions import ParameterValue
@@ -198,16 +196,13 @@ async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(begin, mon
             assert await crowd.other.execute("SELECT n FROM t") == [(4,)]
 
 
-async def test_inserts_with_casts_to_check_run_together(monkeypatch, autojump_clock) -> None:
-    repeat = create_autospec(Shortcut.repeat, side_effect=Shortcut.repeat)
-    monkeypatch.setattr(Shortcut, "repeat", repeat)
+async def test_a_literal_that_does_not_fit_its_cast_fails_only_its_statement(autojump_clock) -> None:
     text = "INSERT INTO t VALUES ({0}, CASE WHEN random() > 1 THEN {0}::smallint END)"
     async with crowd_on(1) as crowd:
         await crowd.open(4)
         for key in (7, 8, 9):
             await crowd.other.execute(text.format(key))
         assert await crowd.run([crowd.request(at, text.format(at)) for at in range(4)]) == [[]] * 4
-        assert repeat.call_count == 1
         requests = [crowd.request(at, text.format(key)) for at, key in enumerate((11, 12, 99_999, 13))]
         assert await crowd.run(requests) == [[], [], "22003", []]
 

@@ -144,7 +144,7 @@ async def test_long_statements_that_conflict_wait_for_each_other(monkeypatch, au
                 taken += reply.rows
                 crowd.connection.submit([crowd.request(int.from_bytes(reply.session_id), sql)])
         assert len(set(taken)) == len(taken)
-        assert len(runs) < 90
+        assert len(runs) <= 3 * (len(taken) + len(workers))
 
 
 async def test_workers_of_two_kinds_do_not_conflict_over_claimed_jobs(autojump_clock):
@@ -152,3 +152,15 @@ async def test_workers_of_two_kinds_do_not_conflict_over_claimed_jobs(autojump_c
         await crowd.script(0, f"{FILL}; UPDATE t SET n = 2 WHERE id = 5; BEGIN; {TAKE}")
         assert await crowd.script(1, f"BEGIN; {TAKE.replace('n = 0', 'n = 2')}") == [[], [(5,)]]
         assert [await crowd.script(session, "COMMIT") for session in (0, 1)] == [[[]]] * 2
+
+
+async def test_writers_of_one_row_that_arrive_together_take_turns(autojump_clock):
+    update, writers = "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n", range(3)
+    async with crowd_on(3) as crowd:
+        await crowd.script(0, FILL)
+        await crowd.run([crowd.request(session, "BEGIN") for session in writers])
+        crowd.connection.submit([crowd.request(session, update) for session in writers])
+        assert await crowd.answers(1) == [[(1,)]]
+        for session in writers[:-1]:
+            crowd.connection.submit([crowd.request(session, "COMMIT")])
+            assert await crowd.answers(2) == [[], [(session + 2,)]]

@@ -1,4 +1,4 @@
-"""Batches and statements that run together wait for the same locks, and have the same effects, as single statements."""
+"""Batches and pipelines wait for the same locks, and have the same effects, as single statements."""
 
 import pytest
 import trio
@@ -17,16 +17,16 @@ class Pipeline:
 
     async def __call__(self, *statements):
         """The SQLSTATE of the first statement that fails, or None."""
-        while statements:
-            self._sequence += 1
-            head = b"p" * 16, self._sequence
-            rest = tuple(StatementRequest(*head, sql, (), 60_000, False, 0) for sql in statements[1:])
-            self._connection.submit([StatementRequest(*head, statements[0], (), 60_000, False, 0, following=rest)])
-            (reply,) = await self._connection.replies()
-            if reply.error is not None:
-                return reply.error.to_error().sqlstate
-            statements = statements[1 + len(reply.following) :]
-        return None
+        first, self._sequence, replies = self._sequence + 1, self._sequence + len(statements), []
+        self._connection.submit(
+            [
+                StatementRequest(b"p" * 16, sequence, sql, (), 60_000, False, 0, runs_ahead=sequence > first)
+                for sequence, sql in enumerate(statements, first)
+            ]
+        )
+        while len(replies) < len(statements):
+            replies += await self._connection.replies()
+        return next((reply.error.sqlstate for reply in replies if reply.error), None)
 
 
 def side_by_side(connection, *statements):
@@ -41,7 +41,7 @@ async def outcomes(connection):
     return [reply.error and reply.error.to_error().sqlstate for reply in replies]
 
 
-@pytest.mark.parametrize("way", ["in_block", "alone", "in_a_batch"])
+@pytest.mark.parametrize("way", ["in_block", "outside"])
 @pytest.mark.parametrize(
     ("mode", "sql"),
     [("KEY SHARE", "UPDATE p SET u = u + 10 WHERE id = 1"), ("UPDATE", "INSERT INTO c (u) VALUES (1)")],
@@ -50,8 +50,6 @@ async def outcomes(connection):
 async def test_lock_that_no_write_implies(nursery, autojump_clock, way, mode, sql):
     child = "CREATE TABLE c (id SERIAL PRIMARY KEY, u INTEGER REFERENCES p (u))"
     async with users(nursery, *PARENT, child) as (_, (user, other, _)):
-        for _ in range(5 if way == "in_a_batch" else 0):  # Only statements that have run before join a batch.
-            assert await user(sql) == []
         assert await other("BEGIN", f"SELECT id FROM p WHERE id = 1 FOR {mode}") == [1]
         writing = await user.waits(*(["BEGIN", sql, "COMMIT"] if way == "in_block" else [sql]))
         assert (await other("COMMIT"), await writing.result()) == ([], [])
@@ -88,7 +86,7 @@ async def test_exclusion_check_in_a_big_batch(nursery, autojump_clock, monkeypat
         assert (await holder("COMMIT"), await outcomes(connection)) == ([], [None, "23P01"])
 
 
-async def test_parent_is_replaced_by_statements_that_run_together(nursery, autojump_clock):
+async def test_parent_is_replaced_by_a_pipeline(nursery, autojump_clock):
     tables = (
         "CREATE TABLE p (id INTEGER PRIMARY KEY)",
         "CREATE TABLE c (id INTEGER PRIMARY KEY, p INTEGER REFERENCES p)",
@@ -104,7 +102,7 @@ async def test_parent_is_replaced_by_statements_that_run_together(nursery, autoj
 
 
 @pytest.mark.parametrize("is_locked", [False, True], ids=["free", "locked"])
-async def test_attempt_that_is_given_up_leaves_no_deferred_trigger(nursery, autojump_clock, is_locked):
+async def test_pipeline_fires_a_deferred_trigger_once(nursery, autojump_clock, is_locked):
     set_up = (
         "CREATE TABLE item (id SERIAL PRIMARY KEY)",
         "CREATE TABLE total (id INTEGER PRIMARY KEY, n INTEGER)",

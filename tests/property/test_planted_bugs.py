@@ -43,7 +43,6 @@ from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
-from mynode.session.short import Shortcut
 from mynode.session.short_statements import ShortStatements
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
@@ -192,14 +191,6 @@ BUGS = {
             "not overwrites(writes, self._reads)",
             "True",
             calm("write skew"),
-        ),
-        Bug(
-            "a joint INSERT leaves out a row",
-            Shortcut,
-            "repeat",
-            "numbers in runs)",
-            "numbers in runs[1:])",
-            calm("set"),
         ),
         Bug(
             "a batch succeeds despite a conflict",

@@ -109,7 +109,6 @@ class _Slot:
     is_closed: bool = False
 
 
-FEWEST_IN_STEP: Final = 4
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
 _FRESH_VIEWS: Final = frozenset((OpenFreshView, EarlyQuery))
 
@@ -349,7 +348,6 @@ class RpcFrontActor:
     async def _work(self) -> None:
         """Continue the short statements that have their answers, then begin new statements."""
         is_busy = self._services.turns.is_busy
-        self._shared.in_step = len(self._waits.ready) + len(self._startable) >= FEWEST_IN_STEP
         if self._waits.ready:
             ready, self._waits.ready, now = self._waits.ready, [], self._now()
             for statement, answer in ready:

@@ -43,7 +43,6 @@ from mynode.session.effects import (
     CollectMarks,
     EarlyQuery,
     Emit,
-    KeepStep,
     Limit,
     Lock,
     OpenFreshView,
@@ -300,7 +299,7 @@ class _Statement:
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)
-            case RunInBatch() | EarlyQuery() | KeepStep():
+            case RunInBatch() | EarlyQuery():
                 unreachable("a statement that runs alone is not part of a batch")
             case _:
                 assert_never(effect)

@@ -17,8 +17,8 @@ that belong between their results. `settle` puts everything together:
     session gets        A, B
     client receives     bound │ result A │ bound │ result B │ ready
 
-The session first gets them as one request, to try them together (`session.together`). If they repeat one INSERT, as the
-batches of drivers do, it even inserts their rows at once. Where either fails, they run one by one.
+If they repeat one INSERT, as the batches of drivers do, the session gets one statement with many rows of parameters.
+Where that fails, they run one by one.
 """
 
 from __future__ import annotations
@@ -28,7 +28,7 @@ from collections.abc import Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
-from itertools import groupby
+from itertools import batched, groupby
 from typing import Final, TypeAlias
 
 from msgspec import Struct, field
@@ -63,8 +63,6 @@ from mynode.values.sizes import has_long_value
 from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = 256
-FEWEST_TOGETHER: Final = 4
-"""Fewer short statements are faster without the session's task."""
 _INSERTED: Final = Completion("INSERT 0 1", 1)
 _INSERTED_REPLY: Final = replies.command_complete(_INSERTED.tag)
 _ALL_SENT = Completion("SELECT 0", 0)
@@ -162,18 +160,13 @@ class Portals:
         self._exchange.replies += last
 
     async def _run_each(self, ahead: _Ahead) -> None:
-        done = 0
-        while done < len(ahead):
-            self._check_cancelled(ahead[done][1])
-            count = await self._run_together(ahead[done:]) if len(ahead) - done >= FEWEST_TOGETHER else 0
-            done += count
-            started = ahead[done : done + SESSION_INBOX] if count <= 1 else []  # The session would refuse more.
+        for started in batched(ahead, SESSION_INBOX, strict=False):  # The session would refuse more.
+            self._check_cancelled(started[0][1])
             for portal, _ in started:
                 self._start(portal)
             for portal, before in started:
                 self._exchange.replies += before
                 await self.finish(portal, is_simple=False)
-            done += len(started)
 
     def _check_cancelled(self, before: bytearray) -> None:
         """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
@@ -182,16 +175,6 @@ class Portals:
         except QueryCanceledError:
             self._exchange.replies += before
             raise
-
-    async def _run_together(self, ahead: _Ahead) -> int:
-        """Run the first statement, and as many of the others as the session can. Returns how many have run."""
-        self._start(ahead[0][0], following=[portal for portal, _ in ahead[1:]])
-        first = await self._session.unchecked_reply()
-        for (portal, before), reply in zip(ahead, (first, *first.following), strict=False):
-            self._session.put_back(reply)
-            self._exchange.replies += before
-            await self.finish(portal, is_simple=False)
-        return 1 + len(first.following)
 
     async def _insert_in_bulk(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
@@ -249,13 +232,7 @@ class Portals:
         """Send the result of a statement that has been started."""
         self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
 
-    def _start(
-        self,
-        portal: Portal,
-        request: PortalRequest | None = None,
-        more: tuple[Row, ...] = (),
-        following: Sequence[Portal] = (),
-    ) -> None:
+    def _start(self, portal: Portal, request: PortalRequest | None = None, more: tuple[Row, ...] = ()) -> None:
         statement = portal.statement
         self._session.start(
             statement.sql,
@@ -266,10 +243,6 @@ class Portals:
             types=statement.parameter_types,
             known_columns=statement.known_columns,
             takes_records=True,
-            following=[
-                (each.statement.sql, each.parameters, each.statement.parameter_types, each.statement.known_columns)
-                for each in following
-            ],
         )
 
     def _complete(self, portal: Portal, sent: int, max_rows: int) -> None:

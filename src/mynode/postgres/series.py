@@ -20,7 +20,6 @@ from typing import Final, TypeAlias
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
-from mynode.postgres.portals import FEWEST_TOGETHER
 from mynode.postgres.replies import message
 from mynode.postgres.session import StatementFailed
 from mynode.session.api import ErrorInfo
@@ -36,7 +35,9 @@ _INT32: Final = Struct("!i").unpack_from
 _MOST_STATEMENTS: Final = 16
 """Of a `Query`. Its replies wait in memory until the last one has run."""
 _PART: Final = re.compile(rb"P?BD?EC?")
-_MOST_MESSAGES: Final = 5 * (FEWEST_TOGETHER - 1)
+_MOST_PARTS: Final = 3
+"""A longer pipeline gains from running ahead (`postgres.portals`)."""
+_MOST_MESSAGES: Final = 5 * _MOST_PARTS
 _TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
 _SHAPES_KEPT: Final = 256
 
@@ -105,7 +106,7 @@ def up_to_sync(data: bytes) -> tuple[list[bytes], bytes] | None:
         starts.append(at := at + 1 + length)
     kinds = bytes([data[start] for start in starts[:-1]])
     parts = [data[starts[found.start()] : starts[found.end()]] for found in _PART.finditer(kinds)]
-    if not 0 < len(parts) < FEWEST_TOGETHER or sum(map(len, parts)) != at or not data.startswith(SYNC, at):
+    if not 0 < len(parts) <= _MOST_PARTS or sum(map(len, parts)) != at or not data.startswith(SYNC, at):
         return None
     return parts, data[at + len(SYNC) :]
 

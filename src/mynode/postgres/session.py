@@ -25,7 +25,6 @@ from random import Random
 from typing import Final, NoReturn
 
 import structlog
-from msgspec.structs import replace as changed
 
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import (
@@ -233,13 +232,11 @@ class PostgresSession:
         at_start: bool = False,
         takes_records: bool = False,
         is_bulk: bool = False,
-        following: Sequence[tuple[str, Row, TypeNames, tuple[ColumnInfo, ...]]] = (),
     ) -> None:
         """Send a statement to the session.
 
         Args:
             more: more rows of parameters, for which the statement runs, too.
-            following: for each, its text, its parameters, their types and its known columns.
             declared: if given, the statement is only described. `StatementRequest` explains the others.
         """
         runs_ahead = self._answered < self._sequence
@@ -262,12 +259,6 @@ class PostgresSession:
             takes_records=takes_records,
             is_bulk=is_bulk,
         )
-        if following:
-            others = [
-                changed(request, sql=text, parameters=values, parameter_types=names, known_columns=known)
-                for text, values, names, known in following
-            ]
-            request = changed(request, following=tuple(others))
         self.connection.submit([request])
 
     def request(

@@ -71,8 +71,6 @@ class StatementRequest(Frozen):
         takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
         is_bulk: whether `more` stands for statements of their own. They run only if their rows can be inserted at once,
             one for each. This is never sent over the network.
-        following: the client's next statements in its transaction, with the same `sequence`. The session may run some
-            of them, too (`session.together`). They are never sent over the network.
     """
 
     session_id: SessionId
@@ -93,7 +91,6 @@ class StatementRequest(Frozen):
     at_start: bool = False
     takes_records: bool = False
     is_bulk: bool = False
-    following: tuple[StatementRequest, ...] = ()
 
 
 def short_id(session: SessionId) -> str:
@@ -255,7 +252,6 @@ class StatementReply(Frozen):
         parameter_types: only if the statement was described.
         reported: the settings that PostgreSQL reports to its clients, unless they have their initial values. They are
             not sent to other nodes.
-        following: the only reply to each of the request's `following` statements that has run.
         is_of_write: whether the statement has committed by itself. Only earlier parts than the last send it.
     """
 
@@ -271,7 +267,6 @@ class StatementReply(Frozen):
     timeout_ms: int | None = None
     parameter_types: tuple[SqlType, ...] | None = None
     reported: Mapping[str, str] | None = None
-    following: Sequence[StatementReply] = ()
     is_of_write: bool = False
 
     @property

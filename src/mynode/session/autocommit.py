@@ -13,8 +13,7 @@ Why they are strictly serializable:
 
   After a conflict, or if the gate turns the entry away, the statement runs again: on a fresh view, at the session's
   level, and with locks (`transactions.coordinator`). At SERIALIZABLE, a statement that loses even then fences the
-  tables that it uses (`transactions.gate`), and similar ones do so at once (`session.fence_queues`). The client does
-  not notice any of this.
+  tables that it uses (`transactions.gate`). The client does not notice any of this.
 - **Writes that propose nothing**, because they found no row or failed, ran on a view that is not proved to be current.
   So a fresh view is opened. The result counts only if everything that was read is the same there; otherwise it is a
   conflict. A query that calls VOLATILE routines has opened its fresh view before, and needs no second one.
@@ -30,8 +29,9 @@ Why they run exactly once:
 
 from __future__ import annotations
 
+from collections.abc import Collection
 from contextlib import suppress
-from dataclasses import replace
+from dataclasses import dataclass, field, replace
 from functools import partial
 from itertools import chain, count
 from random import Random
@@ -62,16 +62,15 @@ from mynode.session import as_of as old_views
 from mynode.session import index_build
 from mynode.session.api import StatementRequest
 from mynode.session.effects import OpenFreshView, OpenView
-from mynode.session.fence_queues import FenceQueues
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
-from mynode.session.steps import Steps, Write, WriteResult, conclusively, encode_result, open_view
+from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.functions.system import Segment
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
-from mynode.transactions.coordinator import Coordinator, Level
+from mynode.transactions.coordinator import Coordinator, Level, Submission
 from mynode.transactions.gate import fences, locks_are_implied
 from mynode.transactions.guards import Guard
 
@@ -83,6 +82,34 @@ _LOCKS_LOST: Final = "the statement was committed, but the session may have lost
 _LOCKS_LOST_HINT: Final = "Do not run it again. Take the locks again before you go on."
 _MOST_NOTICES: Final = 1_000
 """Of the notices before a procedure's last COMMIT, the client gets at most this many: the latest."""
+
+
+@dataclass(slots=True)
+class Write:
+    """A statement outside a transaction that has no outcome yet.
+
+    Attributes:
+        request: as the client sent it.
+        parsed: its statement.
+        submission: what is known about its attempts.
+        is_fresh: whether even its first attempt has a fresh view.
+        touched: where its last attempt has read and written, if that attempt lost a conflict.
+        runs: how often this session has run it.
+        builds: the indexes that it has built online so far.
+    """
+
+    request: StatementRequest
+    parsed: ParsedStatement
+    submission: Submission
+    is_fresh: bool = False
+    touched: Collection[bytes] = ()
+    runs: int = 0
+    builds: list[index_build.IndexBuild] = field(default_factory=list)
+
+    @property
+    def is_retry(self) -> bool:
+        """Whether an earlier attempt, on this node or another, may still be applied."""
+        return self.request.is_retry or self.submission.is_unsure
 
 
 class _Done(Frozen):
@@ -108,10 +135,9 @@ _Outcome: TypeAlias = _Done | Committed | Refused | SessionForgottenError
 class Autocommit:
     """Runs the statements of one session that are outside an explicit transaction."""
 
-    __slots__ = ("_queues", "_random", "_runner")
+    __slots__ = ("_random", "_runner")
 
-    def __init__(self, runner: Runner, random: Random, queues: FenceQueues) -> None:
-        self._queues = queues
+    def __init__(self, runner: Runner, random: Random) -> None:
         self._runner = runner
         self._random = random
 
@@ -162,7 +188,7 @@ class Autocommit:
                 data.end_segment()
                 if writer is self and outcome.has_committed:
                     self._runner.committed = request.sequence
-                    writer = Autocommit(self._runner.under_new_id(), self._random, self._queues)
+                    writer = Autocommit(self._runner.under_new_id(), self._random)
                 if writer is not self:
                     own = replace(own, sequence=own.sequence + 1, floor=outcome.version, is_retry=False)
                     data.locks.session, data.locks.sequence = writer._runner.session_id, own.sequence
@@ -194,8 +220,6 @@ class Autocommit:
             return forgotten
         finally:
             runner.data.locks.release_all()
-            if write.queue is not None:
-                self._queues.leave(write.queue)
 
     def _reply(self, request: StatementRequest, outcome: _Outcome) -> Steps[None]:
         runner = self._runner
@@ -247,7 +271,7 @@ class Autocommit:
         """Run the statement until it has an outcome."""
         runner, control = self._runner, write.parsed.control
         if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
-            return (yield from alter_retention(runner.session_id, write, control))
+            return (yield from alter_retention(write.submission, control))
         data, deadlocks = runner.data, 0
         if write.is_retry and stored_outcome(view, runner.session_id, write.request.sequence) is None:
             view = yield from data.locks.view_of_log()
@@ -257,17 +281,11 @@ class Autocommit:
         tree = write.parsed.ast
         if isinstance(tree, ast.AlterTable) and ast.ValidateConstraint in map(type, tree.alterations):
             first = 2  # It records no reads that could show its view to be stale.
-        queue = data.user, data.state.settings.effective, (write.parsed.general or write.parsed).text
-        if not is_weaker and (touched := self._queues.follow(queue)) is not None:
-            write.touched, write.queue, first = touched, queue, 3
         for attempt in count(first):
             if attempt > 1:
                 if is_weaker:
                     level = Level.READ_COMMITTED  # One statement has one view anyway.
                 elif attempt > 2:
-                    if write.queue is None:
-                        write.queue = queue
-                        self._queues.lead(queue, write.touched)
                     yield from data.locks.acquire(fences(write.touched))
                 view = yield from open_view(OpenFreshView())
             data.last_numbers = numbers

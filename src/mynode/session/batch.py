@@ -11,9 +11,6 @@ among the clients of one node only.
 **Order.** The members take effect at the same version, so any serial order of them will do. A COMMIT usually comes
 after the others. If it has read what they overwrite, it can still come first, unless they depend on its writes.
 
-**Inserts.** If several jobs are the same INSERT of one row, their rows are inserted together, as for `executemany`. If
-that fails in any way, each job runs by itself, and that decides what it means.
-
 **Row locks.** A statement with FOR UPDATE takes no locks here: the gate turns the batch away if somebody holds the rows
 that it asks for. So workers that take jobs with SKIP LOCKED get one each, without meeting.
 
@@ -30,7 +27,7 @@ member gets an outcome even if it fails or writes nothing, because what it read 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Generator, Iterable, Iterator
+from collections.abc import Callable, Collection
 from datetime import datetime
 from functools import cached_property, partial
 from itertools import islice
@@ -44,7 +41,7 @@ import structlog
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
-from mynode.base.invariant import unreachable, without_message
+from mynode.base.invariant import without_message
 from mynode.base.limits import (
     BATCH_BYTES,
     BATCH_CONTEXTS,
@@ -53,7 +50,7 @@ from mynode.base.limits import (
     KIB,
     SHORT_RESULT_BYTES,
 )
-from mynode.base.pausing import Pause, TooLongError, paced
+from mynode.base.pausing import TooLongError
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
@@ -72,9 +69,8 @@ from mynode.relation.keys import changed_key
 from mynode.session.api import StatementRequest
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
-from mynode.session.effects import Answer, SessionEffect
 from mynode.session.explicit import ENCODED_COMMIT
-from mynode.session.short import INSERTED, NeedsSessionError, Shared, Shortcut
+from mynode.session.short import NeedsSessionError, Shared, Shortcut
 from mynode.session.steps import Steps, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.syntax.masking import without_literals
@@ -87,7 +83,6 @@ from mynode.values.packing import unpack_value
 log = structlog.get_logger(__name__)
 
 _MOST: Final = 2**63 - 1
-_MOST_REPEATS: Final = 64
 _ASKED_BYTES: Final = 12
 """What an asked lock takes in an entry, beside its key."""
 _MOST_ASKED_BYTES: Final = 8 * KIB
@@ -106,8 +101,7 @@ class Member(Frozen):
     """A job in a batch.
 
     Attributes:
-        written, present: the keys that it has written, and those whose existence it was the first to rely on. They
-            are not known for a job of `Batch.repeat`.
+        written, present: the keys that it has written, and those whose existence it was the first to rely on.
         numbers: those that a statement has taken.
         asked: the locks of a statement that asks for some by name.
     """
@@ -176,10 +170,6 @@ class Batch:
         self._context = b""
         self._data: SessionData | None = None
         """That of the last statement's context, which the next one often shares."""
-        self._repeatable: StatementRequest | None = None
-        """The general form of the last job, if it has inserted a row."""
-        self._may_repeat = True
-        """False after `repeat` has failed, or it would try the same jobs again after each of them."""
 
     @cached_property
     def _watermark(self) -> Version:
@@ -209,7 +199,6 @@ class Batch:
 
         Retries run alone, so a job hardly ever has an outcome. If so, its batch fails, and it comes again.
         """
-        self._repeatable = None
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except TooLongError:
@@ -231,53 +220,6 @@ class Batch:
             return self.add(job, is_again=is_again)
         finally:
             self._may_pause = False
-
-    def wants_repeat(self) -> bool:
-        """Whether the job of the last `add` has inserted a row, and it is worth looking for others like it."""
-        return self._repeatable is not None and not self.is_full and self._shortcut.wants_repeat(self._repeatable)
-
-    def repeat(self, jobs: Iterable[Job]) -> Generator[SessionEffect | Pause, Answer, list[Member]]:
-        """If `wants_repeat`: run those of the first jobs that are the same INSERT. They must be first attempts."""
-        last, data, transaction = self._repeatable, self._data, self._transaction
-        if last is None or data is None:
-            unreachable("a statement has run")
-        similar: list[BatchedStatement] = []
-        runs: list[tuple[StatementRequest, Numbers]] = []
-        results: list[bytes] = []
-        savepoint, transaction.notes = transaction.writes.savepoint(), LockNotes()
-        try:
-            for job, general in self._similar(last, jobs):
-                similar.append(job)
-                runs.append((general, Numbers(self._engine.numbers)))
-            if len(runs) > 1:
-                results = yield from paced(self._shortcut.repeat(data, last, runs, transaction, self._now))
-        except Exception as error:
-            if not isinstance(error, MyNodeError):
-                log.error("internal error in a batch", sql=without_literals(last.sql), exception=without_message(error))
-            transaction.writes.rollback_to(savepoint)
-            for _, numbers in reversed(runs):
-                numbers.give_back()
-            self._may_repeat = False
-        finally:
-            transaction.writes.release(savepoint)
-        return [
-            self._join(Member(Request(job.session, job.sequence, job.floor, result), (), (), numbers))
-            for job, (_, numbers), result in zip(similar, runs, results, strict=False)
-        ]
-
-    def _similar(
-        self, last: StatementRequest, jobs: Iterable[Job]
-    ) -> Iterator[tuple[BatchedStatement, StatementRequest]]:
-        """The first jobs that have the plan of `last`, each with its general form."""
-        is_alike, sessions = self._shortcut.is_alike, set(self._members)
-        for job in islice(jobs, min(_MOST_REPEATS, BATCH_JOBS - len(sessions))):
-            if type(job) is not BatchedStatement or job.context != self._context or job.session in sessions:
-                break
-            general = self._shortcut.generalized(_statement_of(job))
-            if not is_alike(last, general) or self._earlier(job.session, job.sequence, job.floor, False) is not None:
-                break
-            sessions.add(job.session)
-            yield job, general
 
     def command(self) -> BatchCommand:
         """The entry to propose."""
@@ -426,7 +368,7 @@ class Batch:
                 raise _NotThisTimeError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
-            result, has_inserted = encode_result(answer), answer.completion == INSERTED
+            result = encode_result(answer)
         except SqlError as error:
             # Only the exact text can say where an invalid literal is.
             is_of_literal = general is not request and error.sqlstate[:2] == "22" and error.context is None
@@ -438,13 +380,11 @@ class Batch:
                     transaction.notes.need(key, modes)
             transaction.notes.is_explicit = True
             transaction.writes.rollback_to(savepoint)
-            result, has_inserted = encode_result(error), False
+            result = encode_result(error)
         if len(result) > SHORT_RESULT_BYTES:
             raise NeedsSessionError("the statement returns too much")
         if not locks_are_implied(transaction) and transaction.writes.written_since(savepoint):
             transaction.notes.is_explicit = True
-        if has_inserted and self._may_repeat and not transaction.notes.is_explicit:
-            self._repeatable = general
         return result
 
     def _join(self, member: Member) -> Member:

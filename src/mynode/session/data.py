@@ -48,11 +48,9 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, SUPERUSER, Identity, use_identity
-from mynode.session import prepared_statements
 from mynode.session.api import ColumnInfo, Completion, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
-from mynode.session.fence_queues import FenceQueues
 from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.settings import (
@@ -122,7 +120,6 @@ class SessionRegistry:
         self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
         self.shared = Shared()
-        self.fence_queues = FenceQueues()
         self.locks = NodeLocks()
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics)
@@ -326,7 +323,17 @@ class SessionData:
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
-        return prepared_statements.find(self, name)[0]
+        return self.find_prepared(name)[0]
+
+    def find_prepared(self, name: str) -> tuple[str, tuple[ColumnInfo, ...]]:
+        """The PREPARE with this name, and the columns that it has promised. Raises `InvalidStatementNameError`.
+
+        There are none if it was prepared on another node.
+        """
+        if (names := self.backend.client.names) is not None:
+            return names.prepared(name)
+        whole, known = self.state.text_of(name), self.result_types.get(name)
+        return known if known is not None and known[0] == whole else (whole, ())
 
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor or a portal with this name."""

@@ -9,7 +9,6 @@ from mynode.base.ids import NodeId, ProposalId
 from mynode.session.api import StatementReply
 from mynode.session.batch_messages import Job
 from mynode.session.early_query import EarlyQuery as EarlyQuery
-from mynode.transactions.effects import KeepStep as KeepStep
 from mynode.transactions.effects import Lock as Lock
 from mynode.transactions.effects import OpenFreshView as OpenFreshView
 from mynode.transactions.effects import OpenView as OpenView
@@ -58,7 +57,7 @@ class Emit(Frozen):
     reply: StatementReply
 
 
-ShortEffect: TypeAlias = RunInBatch | EarlyQuery[Any] | KeepStep
+ShortEffect: TypeAlias = RunInBatch | EarlyQuery[Any]
 """The effects that only short statements have."""
 SessionEffect: TypeAlias = (
     OpenView | OpenFreshView | Lock | Propose | ShortEffect | Limit | Backoff | CollectMarks | Emit

@@ -89,16 +89,11 @@ class ExplicitTransactions:
         return result.completion
 
     def locked[T](
-        self,
-        coordinator: Coordinator,
-        parsed: ParsedStatement,
-        work: Callable[[Transaction], T],
-        *,
-        in_step: bool = False,
+        self, coordinator: Coordinator, parsed: ParsedStatement, work: Callable[[Transaction], T]
     ) -> Steps[T]:
         """See `Runner.locked`. Programs that write at SERIALIZABLE retry after 40001, but need not know 40P01."""
         try:
-            return (yield from self._runner.locked(coordinator, work, in_step=in_step))
+            return (yield from self._runner.locked(coordinator, work))
         except DeadlockError as error:
             if isinstance(parsed.ast, (ast.Query, ast.LockTable)):
                 raise

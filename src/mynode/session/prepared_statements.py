@@ -6,14 +6,9 @@ them in its connection, where `Parse` and PREPARE share one set of names (`Proto
 
 from __future__ import annotations
 
-from typing import TYPE_CHECKING
-
-from mynode.session.api import ColumnInfo
+from mynode.session.data import SessionData
 from mynode.sql.engine import Description
 from mynode.sql.syntax import ast
-
-if TYPE_CHECKING:
-    from mynode.session.data import SessionData
 
 
 def add(data: SessionData, prepare: ast.Prepare, whole: str, description: Description) -> None:
@@ -23,17 +18,6 @@ def add(data: SessionData, prepare: ast.Prepare, whole: str, description: Descri
     else:
         data.prepare(data.state.with_prepared(prepare.name, whole))
         data.result_types[prepare.name] = whole, description[1]
-
-
-def find(data: SessionData, name: str) -> tuple[str, tuple[ColumnInfo, ...]]:
-    """The PREPARE with this name, and the columns that it has promised. Raises `InvalidStatementNameError`.
-
-    There are none if it was prepared on another node.
-    """
-    if (names := data.backend.client.names) is not None:
-        return names.prepared(name)
-    whole, known = data.state.text_of(name), data.result_types.get(name)
-    return known if known is not None and known[0] == whole else (whole, ())
 
 
 def remove(data: SessionData, name: str | None) -> None:

@@ -43,7 +43,7 @@ from mynode.relation.newer_rights import NewerRights, rights_differ
 from mynode.relation.roles import ALWAYS, FIRST_IDENTITY, identity
 from mynode.relation.temporary import before_commit
 from mynode.session import as_of as old_views
-from mynode.session import databases, prepared_statements, repeated
+from mynode.session import databases, repeated
 from mynode.session.admission import admit
 from mynode.session.api import (
     ColumnInfo,
@@ -300,14 +300,7 @@ class Runner:
         if block.deferral.has_notes:
             yield from self.locked((yield from self.opened(block)), check)
 
-    def locked[T](
-        self,
-        coordinator: Coordinator,
-        work: Callable[[Transaction], T],
-        *,
-        waits: bool = True,
-        in_step: bool = False,
-    ) -> Steps[T]:
+    def locked[T](self, coordinator: Coordinator, work: Callable[[Transaction], T]) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
         numbers, mark = data.last_numbers, data.mark()
@@ -323,7 +316,7 @@ class Runner:
                 data.set_variables()
             return work(transaction)
 
-        return coordinator.run(run, waits=waits, in_step=in_step)
+        return coordinator.run(run)
 
     def for_past(self, past: ReadView, newest: ReadView) -> Runner:
         """The runner for a query of the past. Privileges and policies hold both as they were and as they are."""
@@ -394,7 +387,7 @@ class Runner:
         'x'). In a transaction block, `locked` computes the arguments.
         """
         self.data.check_usable()
-        whole, promised = prepared_statements.find(self.data, call.name)
+        whole, promised = self.data.find_prepared(call.name)
         prepare, block = self._engine.parse(whole), self.data.block
         statement = self._engine.called(prepare, call)
         bare = replace(request, sql=statement.text, parameters=(), parameter_types=(), more=())
@@ -660,7 +653,6 @@ class Runner:
             settings.effective.statement_timeout_ms,
             None,
             settings.effective.reported if settings.changed else None,
-            (),
             self.committed == request.sequence,
         )
 

@@ -22,21 +22,19 @@ from mynode.base.sql_errors import ActiveTransactionError, AdvisoryLocksLostErro
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session import cursor_control, together
+from mynode.session import cursor_control
 from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
 from mynode.session.data import SessionRegistry
-from mynode.session.effects import Emit, Limit, OpenFreshView
+from mynode.session.effects import Limit, OpenFreshView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import DATABASE
-from mynode.session.short import Shortcut
 from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
 from mynode.session.statistics import StatementCounts
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
-from mynode.session.transaction_block import TransactionBlock
 from mynode.session.vacuum import SKIPPED, checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
@@ -90,7 +88,7 @@ class Session:
         self.data = registry.new(user, user_id)
         runner = Runner(session_id, engine=engine, now=now, random=random, data=self.data)
         self._runner = runner
-        self._autocommit = Autocommit(runner, random, registry.fence_queues)
+        self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner, engine)
         self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
@@ -295,8 +293,6 @@ class Session:
         if isinstance(parsed.ast, ast.Maintain) and parsed.ast.is_full:
             return self._vacuum_full(request, parsed)
         if block is not None:
-            if request.following:
-                return self._together(request, parsed, block)
             return self._explicit.run(request, parsed, block)
         if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
             data.block_for("LOCK TABLE")
@@ -310,17 +306,6 @@ class Session:
         if may_only_read and data.state.settings.effective.is_read_only:
             return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
         return self._autocommit.write(request, parsed)
-
-    def _together(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:
-        block.check_usable()
-        runner, registry = self._runner, self._registry
-        shortcut = Shortcut(self._engine, registry.shared, runner.now, self._random)
-        results = yield from together.Together(runner, self._engine, shortcut, block).run(request, registry.statistics)
-        if not results or block.transaction is None:
-            yield from self._explicit.run(request, parsed, block)
-            return
-        first, *others = [runner.reply(request, result, block.transaction.version) for result in results]
-        yield Emit(replace(first, following=others))
 
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         if self.data.block is not None:
@@ -353,7 +338,7 @@ class Session:
     def if_short(self, request: StatementRequest) -> StatementCounts | None:
         """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
         data, sql = self.data, request.sql
-        if request.is_retry or request.more or request.following or not request.timeout_ms:
+        if request.is_retry or request.more or not request.timeout_ms:
             return None
         if request.portal is not None and (request.portal.name or request.portal.goes_on or request.portal.only_opens):
             return None

@@ -7,7 +7,7 @@ statement runs alone. So a batch never decides what a statement means.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable
 from dataclasses import dataclass
 from datetime import UTC, datetime
 from random import Random
@@ -17,21 +17,19 @@ from weakref import proxy
 from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
-from mynode.base.invariant import invariant
-from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_RESULT_BYTES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
+from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_ROWS_BYTES, SHORT_WRITES_BYTES
 from mynode.base.pausing import without_pause
 from mynode.base.sql_errors import UndefinedSettingError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, CatalogVersion, changes_catalog
 from mynode.relation.counters import Numbers
-from mynode.session.api import Completion, Row, StatementRequest, TypeNames, check_columns
+from mynode.session.api import Completion, Row, StatementRequest, check_columns
 from mynode.session.settings import IN_HOT_STANDBY, ISOLATION, READ_ONLY
-from mynode.session.steps import Steps, WriteResult, encode_result
+from mynode.session.steps import WriteResult
 from mynode.sql.engine import PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
 from mynode.sql.functions.system import SessionSettings
 from mynode.sql.syntax import ast
-from mynode.transactions.gate import locks_are_implied
 from mynode.values.interval_texts import USUAL_STYLE, interval_style
 from mynode.values.sizes import estimated_bytes
 from mynode.values.styles import USUAL_STYLES, styles
@@ -43,9 +41,6 @@ if TYPE_CHECKING:
 
 
 _CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
-INSERTED: Final = Completion("INSERT 0 1", 1)
-_STAKE: Final = 8
-_MOST_CREDIT: Final = 4_096
 
 
 class NeedsSessionError(MyNodeError):
@@ -104,8 +99,6 @@ class ShortPlan:
         records: the keys of the definitions on which it relies.
         is_lossy: whether it is a write that returns values which a stored outcome would change.
         valid: versions of the data for which it is known to be valid, unless a transaction changes the catalog.
-        credit: `Shortcut.repeat` is tried unless this is negative. An attempt wins or loses `_STAKE` for each row, and
-            a row that runs by itself earns one. So attempts become rare if most of them fail.
     """
 
     key: object
@@ -114,7 +107,6 @@ class ShortPlan:
     records: tuple[bytes, ...]
     is_lossy: bool
     valid: range = range(0)
-    credit: int = 0
 
 
 class Shared:
@@ -124,13 +116,11 @@ class Shared:
         plans: by text. Finding a plan here takes a third of the time that `SqlEngine.prepare` takes.
         reads: by database, the transaction and the time of the queries that share a fresh view. Its owner clears this
             before it waits, which releases the view.
-        in_step: whether so many statements run at once that they gain from `KeepStep`.
     """
 
-    __slots__ = ("in_step", "plans", "reads")
+    __slots__ = ("plans", "reads")
 
     def __init__(self) -> None:
-        self.in_step = False
         self.plans: dict[str, ShortPlan] = {}
         self.reads: dict[str, tuple[Transaction, datetime]] = {}
 
@@ -245,70 +235,6 @@ class Shortcut:
             raise NeedsSessionError("the statement writes too much")
         return WriteResult(completion, prepared.columns, rows)
 
-    def wants_repeat(self, request: StatementRequest) -> bool:
-        """Count the INSERT that has just run. Returns whether to try `repeat`."""
-        plan = self._plans[request.sql]
-        plan.credit = min(plan.credit + 1, _MOST_CREDIT)
-        if plan.credit < 0:
-            return False
-        plan.credit -= _STAKE  # The search for similar statements may find none.
-        return True
-
-    def is_alike(self, last: StatementRequest, other: StatementRequest) -> bool:
-        """Whether a request can be expected to have the plan of the one that has just run."""
-        if other.sql != last.sql or other.known_columns != last.known_columns:
-            return False
-        declared = other.parameter_types
-        return declared == last.parameter_types or self._plans[last.sql].prepared.accepts(other.parameters, declared)
-
-    def repeat(
-        self,
-        data: SessionData,
-        request: StatementRequest,
-        runs: Sequence[tuple[StatementRequest, Numbers]],
-        transaction: Transaction,
-        now: datetime,
-    ) -> Steps[list[bytes]]:
-        """Under `paced`: run the INSERT that has just run again, for all these requests.
-
-        Returns the encoded result of each run, or none if the plan cannot be repeated. Raises as `run` does.
-        """
-        yield from ()
-        plan, unowned = self._plans[request.sql], Numbers(self._engine.numbers)
-        prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
-        plan.credit -= _STAKE * len(runs)
-        if not data.variables().run(prepared.can_run_for_sessions):
-            plan.credit = -_MOST_CREDIT
-            return []
-        context = ExecutionContext(
-            transaction, (), now, self._random, self._clock, numbers=unowned, settings=data.for_short
-        )
-
-        def prepare(values: Row, declared: TypeNames) -> PreparedStatement:
-            if prepared.accepts(values, declared):
-                return prepared
-            other = self._engine.prepare(self._engine.parse(request.sql), transaction, values, declared)
-            if not other.has_plan_of(prepared):
-                raise NeedsSessionError("values of these types need another plan")
-            return other
-
-        ready = ((prepare(each.parameters, each.parameter_types), each.parameters, numbers) for each, numbers in runs)
-        rows: list[Row] = []
-        try:
-            data.variables().run(lambda: _collect(prepared.run_for_sessions(ready, context), rows))
-        finally:
-            unowned.give_back()
-        results = [encode_result(WriteResult(INSERTED, prepared.columns, (row,))) for row in rows]
-        results = results or [encode_result(WriteResult(INSERTED))] * len(runs)
-        invariant(len(results) == len(runs), "each inserted row is returned")
-        notes, sizes = transaction.notes, list(map(len, results))
-        if unowned.last or notes.is_explicit or notes.predicates or not locks_are_implied(transaction):
-            raise NeedsSessionError("a constraint takes numbers, or the rows ask for locks")
-        if max(sizes) > SHORT_RESULT_BYTES or transaction.writes.size_bytes + sum(sizes) > most_bytes:
-            raise NeedsSessionError("the rows are too long")
-        plan.credit += 2 * _STAKE * len(runs)
-        return results
-
     def _prepare(self, request: StatementRequest, transaction: Transaction, key: object) -> ShortPlan:
         parsed = self._engine.parse(request.sql)
         if not isinstance(parsed.ast, _CHANGES) and not (
@@ -321,9 +247,7 @@ class Shortcut:
         version, records = self._engine.catalog(transaction).version, prepared.records(transaction.database)
         returned = () if prepared.is_read_only else prepared.column_types
         is_lossy = any(each in VECTORS or _is_lossy(part) for each in returned for part in each.parts())
-        old = self._plans.get(request.sql)
-        credit = 0 if old is None else old.credit
-        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy, credit=credit)
+        plan = self._plans[request.sql] = ShortPlan(key, prepared, version, records, is_lossy)
         return plan
 
 

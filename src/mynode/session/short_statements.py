@@ -340,7 +340,7 @@ class ShortStatements:
             result = self._run(general, general is not request, counts, block, False, coordinator.transaction)
         else:
             work = partial(self._run, general, general is not request, counts, block, True)
-            result = yield from self._explicit.locked(coordinator, parsed, work, in_step=self._shared.in_step)
+            result = yield from self._explicit.locked(coordinator, parsed, work)
         return self._runner.reply(request, result, coordinator.transaction.version)
 
     def _run(

@@ -63,8 +63,6 @@ class StatementCounts:
     """The number of calls at that failure."""
     writes_in_a_row: int = 0
     """For a query that calls VOLATILE routines: how many of its last runs have written in a batch."""
-    needs_session: bool = False
-    """Whether it cannot run together with others of its pipeline (`session.together`)."""
 
     def totals_for(self, by: RunBy) -> Totals:
         """The totals of one role in one database."""

@@ -2,10 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Generator
-from dataclasses import astuple, dataclass, field
+from collections.abc import Generator
+from dataclasses import astuple
 from functools import lru_cache
-from typing import TYPE_CHECKING
 
 import msgpack
 
@@ -18,48 +17,14 @@ from mynode.machine.outcomes import Committed, Conflicted, Outcome, Refused
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.relation.records import decode_record, encode_record
-from mynode.session.api import ColumnInfo, Completion, Notice, Row, StatementRequest
+from mynode.session.api import ColumnInfo, Completion, Notice, Row
 from mynode.session.effects import Answer, OpenView, SessionEffect
-from mynode.sql.engine import ParsedStatement
 from mynode.transactions.coordinator import Submission
 from mynode.transactions.effects import open_view as open_view
 from mynode.transactions.effects import propose_command as propose_command
 from mynode.values.packing import pack
 
-if TYPE_CHECKING:
-    from mynode.session.index_build import IndexBuild
-
 type Steps[T] = Generator[SessionEffect, Answer, T]
-
-
-@dataclass(slots=True)
-class Write:
-    """A statement outside a transaction that has no outcome yet.
-
-    Attributes:
-        request: as the client sent it.
-        parsed: its statement.
-        submission: what is known about its attempts.
-        is_fresh: whether even its first attempt has a fresh view.
-        touched: where its last attempt has read and written, if that attempt lost a conflict.
-        runs: how often this session has run it.
-        queue: the name of the queue for fences that it has joined; see `session.fence_queues`.
-        builds: the indexes that it has built online so far.
-    """
-
-    request: StatementRequest
-    parsed: ParsedStatement
-    submission: Submission
-    is_fresh: bool = False
-    touched: Collection[bytes] = ()
-    runs: int = 0
-    queue: object = None
-    builds: list[IndexBuild] = field(default_factory=list)
-
-    @property
-    def is_retry(self) -> bool:
-        """Whether an earlier attempt, on this node or another, may still be applied."""
-        return self.request.is_retry or self.submission.is_unsure
 
 
 class WriteResult(Frozen):

@@ -11,7 +11,6 @@ import re
 from contextlib import suppress
 from typing import Final
 
-from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_RETENTION_ENTRIES, MAX_RETENTION_S, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
@@ -42,9 +41,10 @@ from mynode.session.settings import (
     read_value,
     text_of,
 )
-from mynode.session.steps import Steps, Write, WriteResult, encode_result, propose_command
+from mynode.session.steps import Steps, WriteResult, encode_result, propose_command
 from mynode.sql.binding.privileges import check_may_set, current_role, database_named
 from mynode.sql.syntax import ast
+from mynode.transactions.coordinator import Submission
 from mynode.upgrade.isolation_levels import confirm_levels
 
 _DONE: Final = WriteResult(Completion("ALTER SYSTEM", -1))
@@ -100,7 +100,7 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     return _DONE
 
 
-def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -> Steps[Committed | Refused]:
+def alter_retention(submission: Submission, change: ast.AlterSystem) -> Steps[Committed | Refused]:
     """Propose a change of `history_retention`. It reads nothing, so it cannot conflict.
 
     Raises `InvalidParameterValueError`.
@@ -108,7 +108,7 @@ def alter_retention(session: SessionId, write: Write, change: ast.AlterSystem) -
     text = ", ".join(change.values or ())
     age_s = _AGE.number(HISTORY_RETENTION, text) if _DURATION.fullmatch(text) else 0
     entries, result = RETENTION_ENTRIES if age_s else _retention_entries(change), encode_result(_DONE)
-    command = RetainCommand(session, write.request.sequence, write.submission.floor, entries, result, age_s)
+    command = RetainCommand(submission.session, submission.sequence, submission.floor, entries, result, age_s)
     outcome = yield from propose_command(command)
     if isinstance(outcome, Conflicted):
         raise AssertionError(f"{command} reads nothing, so it cannot conflict")

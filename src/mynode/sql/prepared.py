@@ -7,11 +7,10 @@ from copy import copy
 from itertools import chain
 from typing import TYPE_CHECKING
 
-from mynode.base.invariant import invariant, unreachable
+from mynode.base.invariant import invariant
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlError
 from mynode.mvcc.keyspace import DatabaseId
-from mynode.relation.counters import Numbers
 from mynode.relation.keys import ACCESS_CHANGED, table_record_key
 from mynode.relation.roles import FIRST_IDENTITY, identity
 from mynode.sql.binding import signatures
@@ -193,9 +192,9 @@ class PreparedStatement:
         Args:
             prepared: returns this statement, prepared for one of the rows.
         """
-        bulk = None if self.columns else self._insert_all()
+        bulk = self._insert_all()
         self._enter(context)
-        if bulk is not None and not bulk.is_optimistic:
+        if bulk is not None:
             converted = self._convert_all(rows, declared, prepared)
             return None if converted is None else bulk.insert(bulk.compute(converted, context))(context)
         if context.deferral is not None and context.deferral.is_copying and (execute := self._copy_all()):
@@ -254,26 +253,6 @@ class PreparedStatement:
     def has_plan_of(self, other: PreparedStatement) -> bool:
         """Whether the two differ only in how they convert their parameters."""
         return self._execute is other._execute
-
-    def can_run_for_sessions(self) -> bool:
-        """Whether `run_for_sessions` is possible. The first call compiles what it needs."""
-        return not self.needs_literals and self._insert_all() is not None
-
-    def run_for_sessions(
-        self, runs: Iterable[tuple[PreparedStatement, Row, Numbers]], context: ExecutionContext
-    ) -> Execution:
-        """Like `run_for_all`, for statements that all have this plan. Each row takes its session's numbers."""
-        bulk, numbers = self._insert_all() or unreachable("the statement runs for all"), context.numbers
-        self._enter(context)
-        rows: list[Row] = []
-        checks = self.literal_checks(False)
-        for prepared, parameters, context.numbers in with_pauses(runs):
-            converted = prepared._convert(parameters)
-            for check in checks:
-                check(converted)
-            rows += bulk.compute((converted,), context)
-        context.numbers = numbers
-        return bulk.insert(rows)(context)
 
 
 def _discreetly(execute: Execute, context: ExecutionContext) -> Execution:

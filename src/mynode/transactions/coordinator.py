@@ -64,7 +64,7 @@ from mynode.relation.databases import was_dropped
 from mynode.relation.keys import CATALOG_END, row_prefix
 from mynode.transactions import loads, lock_order
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import KeepStep, OpenFreshView, OpenView, Steps, offer, open_view
+from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
 from mynode.transactions.guards import Guard, all_hold
 from mynode.transactions.held_locks import HeldLocks
@@ -83,7 +83,6 @@ _OF_VALUES: Final = "22", "23"
 """The classes of the errors that are about values and rows. Any other error may be due to any part of the catalog."""
 _GUARDS_COMPARED: Final = 16
 """A guard of whole tables is not kept if one of so many before it says the same."""
-_KEEP_STEP: Final = KeepStep()
 _NO_TABLES: Final = frozenset[bytes]()
 
 
@@ -236,20 +235,17 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run[T](self, work: Callable[[Transaction], T], *, waits: bool = True, in_step: bool = False) -> Steps[T]:
+    def run[T](self, work: Callable[[Transaction], T]) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
-        Raises the errors of `work` and of `Lock`, or `SerializationFailureError`. Without `waits`, it also raises that
-        if a lock is busy, or if the second run is not valid either. For `in_step`, see `KeepStep`.
+        Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
         """
         writes, mark = self.transaction.writes, self.locks.mark()
         if self._schema is not None:  # A transaction that has let go of its view can find itself on a newer one.
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            if in_step:
-                yield _KEEP_STEP
-            result = yield from self._run_until_valid(work, savepoint, mark, waits, in_step)
+            result = yield from self._run_until_valid(work, savepoint, mark)
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
         except BaseException:
@@ -261,9 +257,7 @@ class Coordinator:
         finally:
             writes.release(savepoint)
 
-    def _run_until_valid[T](
-        self, work: Callable[[Transaction], T], savepoint: int, mark: int, waits: bool, in_step: bool
-    ) -> Steps[T]:
+    def _run_until_valid[T](self, work: Callable[[Transaction], T], savepoint: int, mark: int) -> Steps[T]:
         transaction, locks = self.transaction, self.locks
         busy: set[bytes] = set()
         restarts, is_first_write = 0, not transaction.writes
@@ -293,8 +287,6 @@ class Coordinator:
                 recheck = None
                 transaction.writes.rollback_to(savepoint)
                 continue
-            if in_step := in_step and not statement.notes.is_explicit:  # Others must see its claims before they run.
-                yield _KEEP_STEP
             whole = self._large | self._loaded if self._loaded and not statement.notes.intents else self._large
             written = transaction.writes.written_since(savepoint, whole)
             is_plain = self._is_plain(statement, written)
@@ -315,17 +307,13 @@ class Coordinator:
                 locked=self._locked_for(statement) if locks.node.locked_tables else _NO_TABLES,
             )
             needs, only_tries = routines.with_undone(kept), routines.is_scoped and not is_eager
-            if in_step:
-                yield _KEEP_STEP
             try:
-                granted = (yield from self._acquire(statement, needs, waits and not only_tries)) or newest
+                granted = (yield from self._acquire(statement, needs, not only_tries)) or newest
             except DeadlockError:
                 if not (is_plain and needs.large) or statement.notes.intents:  # Others may hold the rows it changes.
                     raise
                 self._keep_count(needs)  # Two loads of one table both want all of it, but may well have other keys.
                 return self._without_locks(statement, answer, mark, {})
-            if not waits and (isinstance(granted, Busy) or restarts >= _THOROUGH_RUNS or routines.has_undone):
-                raise serialization_failure(self.level)
             if isinstance(granted, Busy):
                 transaction.writes.rollback_to(savepoint)
                 if only_tries:
@@ -356,7 +344,7 @@ class Coordinator:
             raise answer
         if self.keeps_view and is_first_write and written and granted is not None and not self._reads_hold(granted):
             raise serialization_failure(self.level, _DEPENDENCIES)  # Until now it had only read, and could commit.
-        if waits and (runs > 1 or routines.has_undone):  # Otherwise the work may have announced the tables of queries.
+        if runs > 1 or routines.has_undone:  # Otherwise the work may have announced the tables of queries.
             needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
             locks.release_surplus(mark, needed, in_modes=routines.is_scoped)
         if self.is_explicit and not self.is_lenient:  # As for a query; see `has_queried`.

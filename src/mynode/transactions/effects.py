@@ -48,14 +48,7 @@ class Propose(Frozen):
     is_clean_up: bool = False
 
 
-class KeepStep(Frozen):
-    """Lets the other statements of a batch get as far as this one, without a wait. Result: None.
-
-    The whole path of a write does not fit into the processor's caches, but each of its stages does.
-    """
-
-
-TransactionEffect: TypeAlias = OpenView | OpenFreshView | Lock | Propose | KeepStep
+TransactionEffect: TypeAlias = OpenView | OpenFreshView | Lock | Propose
 type Steps[T] = Generator[TransactionEffect, object, T]
 
 

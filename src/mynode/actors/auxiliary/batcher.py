@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Generator, Iterable
+from collections.abc import Generator
 from contextlib import closing
 from dataclasses import dataclass
-from itertools import islice
 from math import inf
 from typing import Any, Final, assert_never
 
@@ -25,7 +24,7 @@ from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
-from mynode.base.limits import BATCH_JOBS, BATCH_TRIES, MAX_SESSIONS
+from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
 from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later
 from mynode.mvcc.locks import NOWAIT
@@ -36,7 +35,6 @@ from mynode.session.batch_messages import (
     BatchAnswer,
     BatchAnswers,
     BatchedCommit,
-    BatchedStatement,
     BatchRequests,
     Blocked,
     Job,
@@ -63,7 +61,6 @@ class _Task(Struct, eq=False):
         sender: the node, and the epoch of its front.
         tries: how many of its batches have lost a conflict.
         is_unsure: whether one of its batches may still be applied.
-        is_first: whether no batch with it has been proposed.
     """
 
     job: Job
@@ -72,7 +69,6 @@ class _Task(Struct, eq=False):
     term: Term
     tries: int = 0
     is_unsure: bool = False
-    is_first: bool = True
 
 
 @dataclass(slots=True, eq=False)
@@ -285,11 +281,6 @@ class BatcherActor:
                 added = await self._add_slowly(batch, task.job, is_again=is_again)
             if isinstance(added, Member):
                 members.append((task, added))
-                if len(waiting) > 1 and batch.wants_repeat() and len(alike := _alike(task.job, waiting, term)) > 1:
-                    joined, _ = await _in_few_turns(batch.repeat([each.job for each in alike]))
-                    for each, member in zip(alike, joined, strict=False):
-                        waiting.remove(each)
-                        members.append((each, member))
             elif added is None:
                 later.append(task)
             elif task.is_unsure and not isinstance(added, Settled):
@@ -313,7 +304,6 @@ class BatcherActor:
         locks = {} if turned_away is None else batch.blocking(member, turned_away.locks)
         must_not_wait = any(modes & NOWAIT for modes in locks.values())  # In the next batch, it can skip these rows.
         task.tries += turned_away is None or must_not_wait
-        task.is_first = False  # So it runs by itself, which shows the locks that it needs.
         # A node that gets its own entry in a snapshot proposes it again, and sees only the conflict of the copy.
         task.is_unsure |= batch.has_outcome(member, self._access.newest_view) or (
             turned_away is not None and not turned_away.is_final
@@ -353,13 +343,3 @@ async def _in_few_turns[T](steps: Generator[SessionEffect | Pause, Answer, T]) -
 
     with closing(steps):
         return await drive(steps, pause), turns
-
-
-def _alike(job: Job, waiting: Iterable[_Task], term: Term | None) -> list[_Task]:
-    """The next first attempts that begin like this INSERT. A comment before it may differ each time."""
-    start = job.sql.partition("(")[0] if type(job) is BatchedStatement and job.sql[:1].isalpha() else ""
-    return [
-        task
-        for task in islice(waiting, BATCH_JOBS)
-        if type(task.job) is BatchedStatement and task.job.sql.startswith(start) and task.is_first and task.term == term
-    ]

@@ -34,7 +34,6 @@ from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Retu
 from mynode.session.effects import (
     Answer,
     EarlyQuery,
-    KeepStep,
     Lock,
     OpenFreshView,
     OpenView,
@@ -101,8 +100,6 @@ class ShortWaits[T]:
             self._early.append(statement)
         elif type(effect) is RunInBatch:
             self._jobs.append((statement, effect.job))
-        elif type(effect) is KeepStep:
-            self.ready.append((statement, None))
         elif type(effect) is OpenFreshView:
             self._readers.append(statement)
         elif type(effect) is Lock:

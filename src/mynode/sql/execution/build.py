@@ -45,7 +45,7 @@ from mynode.sql.execution.output import Returning, long_ordinals, select, select
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.vectors.choice import is_large, picked_columns
 from mynode.sql.optimizer.rewriting import tops_of
-from mynode.sql.plan.expressions import ColumnValue, PlanColumn, is_volatile
+from mynode.sql.plan.expressions import PlanColumn, is_volatile
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import assigned_by, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
 from mynode.values.types import Row
@@ -238,10 +238,10 @@ class Builder(QueryBuilder):
         None if the result could differ from executing the statement once for each row.
         """
         match node:
-            case plan.Insert(input=plan.ValueRows((values,)), xmax=None) if not self.uses_routines:
-                is_plain, skips = node.table.partitioning is None, node.on_conflict is not None
-                if node.on_conflict is not None and not (is_plain and node.on_conflict.update is None):
-                    return None
+            case plan.Insert(input=plan.ValueRows((values,)), xmax=None, on_conflict=None, returning=None) if (
+                not self.uses_routines
+            ):
+                is_plain = node.table.partitioning is None
                 is_of_tree = node.table.partitioning or node.table.partition
                 tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
                 if {table.key for table in tables} & {each.table for table in tables for each in table.foreign_keys}:
@@ -250,15 +250,11 @@ class Builder(QueryBuilder):
                     is_plain and each.moment is plan.Moment.INSERTED and not each.values.query for each in node.guards
                 ):
                     return None
-                if node.returning is not None and not (is_plain and _are_columns(node.returning.values)):
-                    return None
-                target, returning = self._target(node), self._returning(node)
+                target = self._target(node)
                 compute = numbered_rows.for_parameters(values, Compiler(recalls=False).row_for_each(values))
                 if not is_plain:
                     return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
-                return changes.BulkInsert(
-                    compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), returning), skips
-                )
+                return changes.BulkInsert(compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), None))
         return None
 
     def copy_all(self, node: plan.Plan) -> Execute | None:
@@ -380,10 +376,6 @@ class Builder(QueryBuilder):
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return operators.value_rows(numbered_rows.for_all(node.values, node.input.count, self.query(node)))
         return self.query(node) if reads_at_once(node, self._direct) else operators.gathered(self.query(node))
-
-
-def _are_columns(values: plan.PerRow) -> bool:
-    return values.query is None and all(isinstance(each, ColumnValue) for each in values.values)
 
 
 def _looking_back(node: plan.Insert | plan.Update | plan.Delete, execute: Execute) -> Execute:

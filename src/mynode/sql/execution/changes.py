@@ -78,12 +78,10 @@ class BulkInsert(Frozen):
     Attributes:
         compute: makes the table's rows from rows of parameters.
         insert: inserts such rows.
-        is_optimistic: it raises an error where ON CONFLICT DO NOTHING would skip a row.
     """
 
     compute: PerRow
     insert: Callable[[list[Row]], Execute]
-    is_optimistic: bool = False
 
 
 def finish(consequences: Consequences | None, returned: KeptBatches) -> Iterable[list[Row]]:

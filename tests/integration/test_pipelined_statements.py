@@ -1,17 +1,12 @@
-"""The statements of a pipeline run together, and clients cannot tell."""
+"""The statements of a pipeline mean what they would mean one by one."""
 
 from __future__ import annotations
 
-from datetime import timedelta
 from random import Random
 
 import pytest
-import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.base.pausing import Pause, wait_for
-from mynode.postgres import portals
-from mynode.session.together import Together
 from tests.integration.test_postgres_pipelines import SYNC, client, connected, execute, parse, run, sessions
 from tests.support.examples import seeds
 
@@ -39,53 +34,38 @@ STATEMENTS = (
 )
 
 
-@pytest.fixture
-def together(monkeypatch) -> list[int]:
-    """How many statements have run in each attempt."""
-    counts, attempt = [], Together.run
-
-    def counted(*arguments):
-        results = yield from attempt(*arguments)
-        counts.append(len(results))
-        return results
-
-    monkeypatch.setattr(Together, "run", counted)
-    monkeypatch.setattr("mynode.session.together._LONGEST", timedelta(days=1))
-    return counts
-
-
 def each(sql: str, *values: int) -> bytes:
     return parse(sql) + b"".join(execute(str(value)) for value in values)
 
 
-@pytest.mark.parametrize("seed", seeds(6))
-async def test_random_pipelines_answer_as_they_do_one_by_one(client, together, monkeypatch, seed) -> None:
-    async def answers() -> list[list[str]]:
+@pytest.mark.parametrize("seed", seeds(4))
+async def test_random_pipelines_answer_as_they_do_one_by_one(client, seed) -> None:
+    async def one_by_one(statements: list[bytes]) -> list[str]:
+        found = []
+        while statements and found[-1:] != ["ZE"]:
+            found[-1:] = await client.ask(statements.pop(0))
+        return found
+
+    async def answers(ask) -> list[list[str]]:
         random, found = Random(seed), [await client.ask(run(*SCHEMA))]
-        for _ in range(12):
+        for _ in range(8):
             await client.ask(run(f"BEGIN ISOLATION LEVEL {random.choice(LEVELS)}"))
             chosen = [each(sql, random.randrange(6)) for sql in random.choices(STATEMENTS, k=random.randrange(4, 16))]
-            found += [await client.ask(b"".join(chosen)), await client.ask(run("COMMIT"))]
+            found += [await ask(chosen), await client.ask(run("COMMIT"))]
         return [*found[1:], await client.ask(run("SELECT item::TEXT FROM item", "SELECT log::TEXT FROM log"))]
 
-    with monkeypatch.context() as patch:
-        patch.setattr(portals, "FEWEST_TOGETHER", 1_000)
-        expected = await answers()
-    assert not together
-    assert await answers() == expected
-    assert max(together) >= 4
+    assert await answers(lambda statements: client.ask(b"".join(statements))) == await answers(one_by_one)
 
 
-async def test_each_statement_is_counted(client, together) -> None:
+async def test_each_statement_is_counted(client) -> None:
     sql = "UPDATE t SET a = a WHERE a <= $1"
     await client.ask(run("INSERT INTO t VALUES (1), (2)") + each(sql, 0))
     assert await client.ask(each(sql, 2, 0, 1, 2)) == ["UPDATE 2", "UPDATE 0", "UPDATE 1", "UPDATE 2", "ZI"]
-    assert together == [4]
     counted = await client.ask(run(f"SELECT calls || ' ' || rows FROM pg_stat_statements WHERE query = '{sql}'"))
     assert counted[0] == "5 5"
 
 
-async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions, together) -> None:
+async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions) -> None:
     sql = "UPDATE t SET a = a WHERE a = $1"
     await client.ask(run("INSERT INTO t VALUES (1), (2), (3), (4)") + each(sql, 0))
     async with connected(sessions) as other:
@@ -95,39 +75,24 @@ async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions, 
         free = await other.ask(run("SELECT a FROM t FOR UPDATE SKIP LOCKED", "COMMIT"))
         assert free == ["1", "2", "3", "SELECT 3", "COMMIT", "ZI"]
         assert await client.replies() == ["UPDATE 1"] * 4 + ["ZI"]
-    assert together == [0]
 
 
-async def test_an_attempt_that_fails_has_not_set_a_sequence(client, together) -> None:
+async def test_an_error_makes_no_earlier_statement_run_again(client) -> None:
     statements = "SELECT nextval('s')", "SELECT 1", "SELECT setval('s', 100)", "SELECT 1 / (count(*) - 1) FROM t"
     await client.ask(run("CREATE SEQUENCE s", *statements[:3]))
     await client.ask(run(statements[3], "SELECT setval('s', 1)", "INSERT INTO t VALUES (1)"))
-    together.clear()
     number, *others = await client.ask(run(*statements))
     assert int(number) < 100
     assert others == ["SELECT 1", "1", "SELECT 1", "100", "SELECT 1", "22012", "ZI"]
-    assert together == [0]
 
 
 @pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
-async def test_a_query_sees_what_a_lock_has_protected(client, sessions, together, monkeypatch, level) -> None:
-    lock, count, work = "SELECT FROM t WHERE a = 1 FOR UPDATE", "SELECT count(*) FROM t", Together._work
-    has_run, has_committed = trio.Event(), trio.Event()
-
-    def delayed(*arguments):
-        results = work(*arguments)
-        has_run.set()
-        while not has_committed.is_set():
-            wait_for(Pause())
-        return results
-
+async def test_a_query_sees_what_a_lock_has_protected(client, sessions, level) -> None:
+    lock, count = "SELECT FROM t WHERE a = 1 FOR UPDATE", "SELECT count(*) FROM t"
     await client.ask(run("INSERT INTO t VALUES (1)", lock, count))
-    monkeypatch.setattr(Together, "_work", delayed)
     async with connected(sessions) as other:
         await other.ask(run("BEGIN", lock, "INSERT INTO t VALUES (2)"))
         await client.send(run(f"BEGIN ISOLATION LEVEL {level}", lock, count, count, count) + SYNC)
-        await has_run.wait()
+        await wait_all_tasks_blocked()
         await other.ask(run("COMMIT"))
-        has_committed.set()
         assert await client.replies() == ["BEGIN", "", "SELECT 1", *["2", "SELECT 1"] * 3, "ZT"]
-    assert together == [4]
