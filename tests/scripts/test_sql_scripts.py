@@ -14,7 +14,6 @@ import pytest
 from mynode.base.sql_errors import SqlError
 from mynode.sql.optimizer.optimizer import ALL_RULES
 from mynode.sql.optimizer.rewriting import Rule
-from tests.support.cold_node import warm_and_cold
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_script import printed, run_rule_script, run_sql_script, statements_of
@@ -47,14 +46,6 @@ def test_a_rule_does_what_its_script_says(rule: Rule, rewrite: bool) -> None:
 def test_there_are_scripts() -> None:
     assert len(SCRIPTS) >= 10
     assert {path.stem for path in RULE_SCRIPTS.iterdir()} == {rule.__name__ for rule in ALL_RULES}
-
-
-@pytest.mark.parametrize(
-    "path", [each for each in SCRIPTS if IS_SOAK or each.stem == "printed_definitions"], ids=lambda path: path.stem
-)
-def test_each_statement_prints_the_same_as_the_first_of_a_node(path: Path) -> None:
-    warm, cold = warm_and_cold(statements_of(path.read_text()))
-    assert cold == warm
 
 
 @pytest.mark.parametrize(

@@ -63,7 +63,7 @@ def free_base_port() -> int:
 
 @asynccontextmanager
 async def launched(directory: Path, *, forked: bool = False) -> AsyncIterator[Launched]:
-    """A `forked` launcher starts sooner, but has all modules already: it cannot show that late imports work."""
+    """A `forked` launcher starts sooner, but has all modules already: it cannot show that its imports work."""
     base_port = free_base_port()
     arguments = ["cluster", "--nodes", "3", "--base-port", str(base_port), "--data-dir", str(directory)]
     ours, theirs = os.pipe()

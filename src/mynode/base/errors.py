@@ -108,7 +108,7 @@ class DataDirectoryError(MyNodeError):
 
 
 class LoadError(MyNodeError):
-    """A running node cannot import a library or start a thread that a request needs."""
+    """A running node cannot read a file of its installation, or start a thread that a request needs."""
 
     sqlstate = "53000"
     deterministic = False

@@ -242,14 +242,6 @@ def between_pauses[T](items: Iterator[T]) -> Iterator[tuple[T, ...]]:
         yield portion
 
 
-def join(thread: threading.Thread) -> None:
-    """Wait for the thread's end, with pauses. In `counted_turns` there are none, since their number would vary."""
-    while thread.is_alive():
-        thread.join(TURN_S)
-        if _clock.now is perf_counter:
-            pause_if_due()
-
-
 def empty[T, Value](held: list[T] | set[T] | dict[T, Value]) -> None:
     """Remove all items, with pauses, since freeing a million rows at once takes a tenth of a second.
 

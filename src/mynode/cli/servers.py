@@ -5,16 +5,19 @@ So their usual command lines bypass typer, which takes 15 MB with pydantic and r
 
 from __future__ import annotations
 
+import sys
 from collections.abc import Callable, Sequence
 from functools import partial
 from pathlib import Path
 from typing import Final
 
-from mynode.cli.lean_imports import lean_imports
 lazy from mynode.base.address import Address
 lazy from mynode.base.process.platforms import require_posix
-lazy from mynode.cluster.directory import ClusterPlan
+lazy from mynode.cluster.directory import ClusterPlan, known_size
 lazy from mynode.cluster.faults import Faults
+lazy from mynode.cluster.local import run_local_cluster
+lazy from mynode.cluster.node_process import run_node_process
+lazy from mynode.config import load_config
 lazy from mynode.console.server import serve_local_console
 
 NODES: Final = 5
@@ -24,24 +27,21 @@ DATA_DIR: Final = Path("data")
 
 def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     """Run one node, until a signal."""
-    with lean_imports():
-        require_posix("a node")
-        from mynode.cluster.node_process import run_node_process
-        from mynode.config import load_config
-
+    _prepare()
     run_node_process(load_config(config), follow_stdin=follow_stdin)
 
 
 def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
     """Run a cluster and its console, until a signal. By default it has as many nodes as before, or `NODES`."""
-    with lean_imports():
-        require_posix("a node")
-        from mynode.cluster.directory import known_size
-        from mynode.cluster.local import run_local_cluster
-
+    _prepare()
     if nodes is None:
         nodes = known_size(data_dir) or NODES
     run_local_cluster(nodes, base_port, data_dir, _serve_console)
+
+
+def _prepare() -> None:
+    require_posix("a node")
+    vars(sys)["modules"].setdefault("pydantic", None)  # betterproto2 would import it, for nothing that a node uses.
 
 
 async def _serve_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:

@@ -20,7 +20,7 @@ from setproctitle import setproctitle
 
 from mynode.actors.plumbing.threads import in_thread
 from mynode.base.process.exit_codes import EXIT_FAILED
-from mynode.cluster.node_process import collect_garbage_rarely
+from mynode.cluster.node_process import collect_garbage_rarely, import_everything
 
 
 class ForkedNode:
@@ -30,6 +30,7 @@ class ForkedNode:
         its_input, self._input = os.pipe()
         self._output, its_output = os.pipe()
         self._code: int | None = None
+        import_everything()
         collect_garbage_rarely()  # A collection in the child would copy all shared pages.
         sys.stdout.flush()
         self.pid = os.fork()

@@ -7,8 +7,11 @@ import os
 import signal
 import sys
 import time
+import traceback
 from contextlib import suppress
-from functools import partial
+from functools import cache, partial
+from importlib import import_module
+from pkgutil import walk_packages
 from typing import Final
 
 import structlog
@@ -27,6 +30,7 @@ from mynode.observability.logging import configure_logging
 
 log = structlog.get_logger(__name__)
 
+_PACKAGES: Final = "base values mvcc relation sql transactions upgrade backup session actors postgres rpc listener"
 _LOOK_S: Final = 1.0
 _BUSY_SHARE: Final = 0.05
 _BUSY_S: Final = (2.0, 60.0)
@@ -43,11 +47,10 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     nodes stop even if it is killed by `kill -9`. Through the pipe, it can also break the node (`mynode.node.faults`).
     """
     configure_logging(config.log_level, config.log_format)
+    import_everything()
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    # MyNode uses no BLAS. numpy's would start a thread for each core, and end the process if one cannot start.
-    os.environ["OPENBLAS_NUM_THREADS"] = "1"
     if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin, clock=_PlainClock()):
         raise KeyboardInterrupt
 
@@ -62,6 +65,22 @@ class _PlainClock(trio.abc.Clock):
 
     def deadline_to_sleep_time(self, deadline: float) -> float:
         return deadline - time.perf_counter()
+
+
+@cache
+def import_everything() -> None:
+    """Import all code that the node may need, so that a `lazy import` finds its module in memory.
+
+    Later an import would stall Raft, and would fail if the node has no file descriptor left or if its installation has
+    been replaced.
+    """
+    # MyNode uses no BLAS. numpy's would start a thread for each core, and end the process if one cannot start.
+    os.environ["OPENBLAS_NUM_THREADS"] = "1"
+    for name in _PACKAGES.split():
+        package = import_module(f"mynode.{name}")
+        for module in walk_packages(package.__path__, f"{package.__name__}."):
+            import_module(module.name)
+    traceback.format_exception(Exception())  # The first call imports, and actors log exceptions.
 
 
 def collect_garbage_rarely() -> None:

@@ -15,7 +15,6 @@ from __future__ import annotations
 
 import json
 from http import HTTPStatus
-from importlib import import_module
 from typing import Final
 
 import h11
@@ -23,11 +22,10 @@ import trio
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import ClusterPort
-from mynode.actors.plumbing.threads import in_thread
-from mynode.base.errors import LoadError, MyNodeError, NotProvenError
-from mynode.base.process.imports import late_import
+from mynode.base.errors import MyNodeError, NotProvenError
 from mynode.base.security.access import read_credentials
 from mynode.postgres.client_stream import ClientStream
+lazy from mynode.listener.metrics import exposition
 
 REQUEST_TIMEOUT_S: Final = 10.0
 _TEXT: Final = "text/plain; charset=utf-8"
@@ -98,12 +96,6 @@ async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatu
 
 
 async def _metrics(cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
-    try:
-        with late_import("metrics"):
-            await in_thread(lambda: import_module("mynode.listener.metrics"))
-            from mynode.listener.metrics import exposition
-    except LoadError as error:
-        return HTTPStatus.SERVICE_UNAVAILABLE, _TEXT, f"{error.message}\n".encode()
     return HTTPStatus.OK, *exposition(await cluster.status(), cluster.measures)
 
 

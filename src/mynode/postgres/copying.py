@@ -30,7 +30,7 @@ from mynode.postgres.formats import Encode, bound_types, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
-from mynode.postgres.rows import by_column, data_rows, stored_rows
+from mynode.postgres.rows import data_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.records import StoredRows
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
@@ -39,6 +39,7 @@ from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category, Value
+lazy from mynode.postgres import by_column, stored_rows
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100

@@ -27,7 +27,7 @@ from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
-from mynode.values.text import SURE_CHARS, format_real, format_text, formatter, late_types, parse_text, text_parser
+from mynode.values.text import SURE_CHARS, format_real, format_text, formatter, parse_text, text_parser
 from mynode.values.types import (
     BIT,
     BOOLEAN,
@@ -75,6 +75,7 @@ from mynode.values.types import (
     type_of_oid,
     type_of_python,
 )
+lazy from mynode.values.late import api as late_types
 
 Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid

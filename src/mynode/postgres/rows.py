@@ -4,19 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from struct import Struct
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
-from mynode.base.process.imports import LateModule
 from mynode.postgres.formats import Encode
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
-
-if TYPE_CHECKING:
-    from mynode.postgres import by_column as by_column
-    from mynode.postgres import stored_rows as stored_rows
-else:
-    by_column = LateModule("mynode.postgres.by_column", "results of many rows")
-    stored_rows = LateModule("mynode.postgres.stored_rows", "large results")
+lazy from mynode.postgres import by_column, stored_rows
 
 _FEW_ROWS: Final = 8
 pack_head: Final = Struct("!ciH").pack

@@ -17,12 +17,11 @@ from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import compress, count, islice
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
@@ -34,8 +33,7 @@ from mynode.values.compare import exact
 from mynode.values.key_codec import column_encoder, encode_columns
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
-
-_interval_index: Final = LateModule("mynode.relation.interval_index", "indexes of ranges")
+lazy from mynode.relation.interval_index import IntervalEntries
 
 
 class IndexTooBigError(ProgramLimitExceededError):
@@ -459,7 +457,7 @@ class _InvertedEntries(IndexEntries):
 def entries_of(table: Table, index: Index) -> IndexEntries:
     """Access to the entries of an index of any kind."""
     if index.operators:
-        entries: IndexEntries = _interval_index.IntervalEntries(table, index)
+        entries: IndexEntries = IntervalEntries(table, index)
         return entries
     if index.is_inverted:
         return _InvertedEntries(table, index)

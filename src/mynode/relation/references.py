@@ -13,16 +13,16 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from itertools import compress
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.locks import ROW_SHARE, Among
 from mynode.mvcc.transaction import Item, Transaction
+from mynode.relation import needles
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.relation.records import scan_decoder
@@ -31,11 +31,6 @@ from mynode.relation.schema import ForeignKey, Table
 from mynode.values.nans import canonical
 from mynode.values.text import parse_text
 from mynode.values.types import Row, SqlType, Value, holds_nan, holds_the_same, uncollated
-
-if TYPE_CHECKING:
-    from mynode.relation import needles
-else:
-    needles = LateModule("mynode.relation.needles", "long scans")
 
 _AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)

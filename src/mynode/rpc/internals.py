@@ -72,11 +72,6 @@ def stream_of(call: ServerCall[Any, Any] | ClientCall[Any, Any]) -> Stream:
     return call._stream
 
 
-def set_message_types(call: ServerCall[Any, Any], handler: Handler) -> None:
-    """Prepare a call for a handler that was not known when the call began."""
-    call._recv_type, call._send_type = handler.request_type, handler.reply_type
-
-
 def http2_of(connection: Connection) -> H2Connection:
     """The state of h2 for a connection."""
     return connection._connection

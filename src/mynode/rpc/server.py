@@ -20,7 +20,7 @@ from mynode.rpc.http2 import BoundedServer
 from mynode.rpc.internals import Servable
 from mynode.rpc.protobuf import ErrorDetailCodec, MessageCodec
 from mynode.rpc.services import ClusterService, RaftService, SqlService
-from mynode.rpc.standard_services import StandardServices
+lazy from mynode.rpc.standard_services import with_standard_services
 
 STOP_TIMEOUT_S: Final = 2.0
 """How long a stopping server waits for replies to be sent."""
@@ -70,7 +70,7 @@ class GrpcServer:
         checks: dict[Servable, list[ServiceStatus]] = {service: [self._is_running] for service in services}
         checks[self._sql].append(_NoTrouble(cluster))
         self._server = BoundedServer(
-            [*services, StandardServices(checks)],
+            with_standard_services(checks),
             codec=MessageCodec(),
             status_details_codec=ErrorDetailCodec(),
             max_connections=max_connections,

@@ -26,12 +26,12 @@ from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
 from mynode.session.backends import Backend
 from mynode.session.setting_values import Integer, read_boolean
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.privileges import current_role, database_named, denied, has_privilege, is_member, role_named
 from mynode.sql.functions.backends import check_may_signal
 from mynode.sql.functions.sleeping import Sleep
 from mynode.sql.syntax import ast
 from mynode.values.types import MAX_INTEGER
+lazy from mynode.sql.collations import api as collations
 
 LEAVING_S: Final = 5.0
 """How long DROP DATABASE waits for sessions to end. A node may not have noticed yet that a client has left."""

@@ -65,7 +65,6 @@ from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
-from mynode.sql.binding.late import policies
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext, Export, map_batches
@@ -76,6 +75,7 @@ from mynode.transactions.lock_messages import TurnedAway
 from mynode.values.sizes import has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
+lazy from mynode.sql.policies import api as policies
 
 _WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]
 

@@ -23,11 +23,11 @@ from mynode.mvcc.view import ReadView
 from mynode.session.api import Notice, TransactionStatus
 from mynode.session.marks import Mark
 from mynode.session.settings import LEVELS, Settings
-from mynode.sql.binding.late import materialized
 from mynode.sql.engine import Deferral, ParsedStatement, PreparedStatement
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import first_words
 from mynode.transactions.coordinator import Coordinator, serialization_failure
+lazy from mynode.sql.materialized import api as materialized
 
 _OPEN: Final = TransactionStatus.OPEN
 _FAILED: Final = TransactionStatus.FAILED

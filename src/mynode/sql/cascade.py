@@ -24,7 +24,6 @@ from mynode.relation.dependencies import (
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.routines import Routine, Trigger
 from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View, ViewColumn
-from mynode.sql.binding.late import extensions, partitions, routines
 from mynode.sql.binding.names import cascade_notices, shown, use_types
 from mynode.sql.binding.notes import Notes
 from mynode.sql.execution.context import ExecutionContext
@@ -32,6 +31,9 @@ from mynode.sql.plan.result import Notice
 from mynode.sql.planning.definitions import meaning_of
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, TEXTS, UNKNOWN, SqlType, extension_of, type_of_oid
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.routines import api as routines
 
 _CONVERTING: Final = (ast.Cast, ast.FunctionCall, ast.Binary)
 _OF_RESOURCES: Final = "53", "54", "57"

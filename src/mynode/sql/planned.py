@@ -25,16 +25,8 @@ from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import binding, loaded
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.derivation import implicit
-from mynode.sql.binding.late import (
-    CALLED,
-    collations,
-    extensions,
-    materialized,
-    older_definitions,
-    partitions,
-    routines,
-)
 from mynode.sql.binding.names import SEARCHED, TableNames, mentions_ctid, use_types
 from mynode.sql.binding.parameters import (
     ParameterTypes,
@@ -67,6 +59,12 @@ from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
 from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.materialized import api as materialized
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.upgrade import definitions as older_definitions
 
 _Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 

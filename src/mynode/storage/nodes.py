@@ -34,7 +34,6 @@ from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.invariant import invariant
-from mynode.base.process.untracked import untrack
 
 Record: TypeAlias = tuple[Version, bytes | None]
 """The version that wrote the record, and the value; a value of None is a tombstone."""
@@ -172,8 +171,6 @@ class Leaf:
     def __init__(
         self, owner: int, keys: list[bytes], records: list[Record], long: dict[bytes, LongValue] | None = None
     ) -> None:
-        untrack(keys)  # Collections of the copies would take a tenth of the time of scattered writes.
-        untrack(records)
         self.owner = owner
         self.keys = keys
         self.records = records
@@ -208,8 +205,6 @@ class Leaf:
         """Provide `keys` and `records`. `packed` goes last, because another thread may be reading."""
         if (packed := self.packed) is not None:
             self.keys, self.records = packed.decode()
-            untrack(self.keys)
-            untrack(self.records)
             self.packed = None
 
     def newest_version(self) -> Version:

@@ -39,7 +39,6 @@ from mynode.relation.routines import Routine
 from mynode.relation.schema import Table, View, ViewUse
 from mynode.sql import cascade, plan
 from mynode.sql.binding.bound_trees import binding, written_text
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, shown, use_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import as_stored, in_session, session_context
@@ -59,6 +58,7 @@ from mynode.sql.syntax.references import named_tables
 from mynode.sql.syntax.tokens import split_statements
 from mynode.upgrade.tasks import Task
 from mynode.values.time_zones import zone_named
+lazy from mynode.sql.routines import api as routines
 
 # --- reading ----------------------------------------------------------------------------------------------------------
 

@@ -8,11 +8,11 @@ from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import is_temporary
 from mynode.relation.schema import Index, Table
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import use_types
 from mynode.sql.syntax.keywords import quoted
 from mynode.upgrade.tasks import Task
 from mynode.values.rules import differing
+lazy from mynode.sql.partitions import api as partitions
 
 
 def outdated_indexes(catalog: Catalog) -> Iterator[Task]:

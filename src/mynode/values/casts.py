@@ -70,7 +70,6 @@ from mynode.values.records import Record
 from mynode.values.text import (
     format_text,
     formatter,
-    late_types,
     parse_text,
     shortened,
     text_parser,
@@ -133,6 +132,7 @@ from mynode.values.types import (
     record_of,
     uncollated,
 )
+lazy from mynode.values.late import api as late_types
 
 Converter: TypeAlias = Callable[..., Value]
 """Converts one value that is not NULL."""

@@ -83,8 +83,9 @@ from mynode.values.portions import portions
 from mynode.values.range_forms import between, brackets_of
 from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
-from mynode.values.text import format_text, late_types
+from mynode.values.text import format_text
 from mynode.values.types import ObjectId, Value
+lazy from mynode.values.late import api as late_types
 
 NUMERIC_CODE: Final = 1
 DATE_CODE: Final = 2

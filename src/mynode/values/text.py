@@ -12,14 +12,13 @@ from functools import cache, partial
 from itertools import chain, islice
 from operator import methodcaller
 from types import GenericAlias, UnionType
-from typing import TYPE_CHECKING, Annotated, Any, Final
+from typing import Annotated, Any, Final
 
 import msgspec
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, LONG_BYTES, MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     FeatureNotSupportedError,
@@ -90,13 +89,7 @@ from mynode.values.types import (
     Value,
     is_late_type,
 )
-
-if TYPE_CHECKING:
-    from mynode.values.late import api
-
-    late_types = api
-else:
-    late_types = LateModule("mynode.values.late.api", "text search and extension types")
+lazy from mynode.values.late import api as late_types
 
 _INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)

@@ -30,14 +30,14 @@ from zlib import crc32
 
 import tzdata
 
-from mynode.base.process.imports import LateModule, late_import
+from mynode.base.process.installation import loading
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.doubts import is_watched
 from mynode.values.infinite_times import (
     Infinite,
 )
+lazy from mynode.values.older_zones import compared_zone
 
-_older_zones: Final = LateModule("mynode.values.older_zones", "time zones")
 _ABBREVIATIONS: Final = {
     -600: "hst taht",
     -570: "mart",
@@ -180,7 +180,7 @@ def _compared(zone: tzinfo) -> tzinfo:
 @cache
 def _compared_by_name(name: str) -> tzinfo:
     file = _MOSCOW_STANDARD_TIME if name == "MSK" else _file(f"zoneinfo/{name}")
-    zone: tzinfo = _older_zones.compared_zone(name, file)
+    zone: tzinfo = compared_zone(name, file)
     return zone
 
 
@@ -274,7 +274,7 @@ def _names() -> dict[str, str]:
 
 
 def _file(name: str) -> bytes:
-    with late_import("time zones"):
+    with loading("time zones"):
         return (Path(tzdata.__file__).parent / name).read_bytes()
 
 

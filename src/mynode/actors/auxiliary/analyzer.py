@@ -12,10 +12,8 @@ import trio
 
 from mynode.actors.auxiliary.own_statements import run_own_statement
 from mynode.actors.rpc_front import RpcFrontActor
-from mynode.base.errors import LoadError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
-from mynode.base.process.imports import late_import
 from mynode.mvcc.keyspace import CATALOG, INDEXES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -24,6 +22,7 @@ from mynode.relation.database_names import databases
 from mynode.relation.keys import ABOVE, CATALOG_END, row_prefix
 from mynode.relation.names import is_temporary
 from mynode.relation.statistics.records import expression_slots, statistics_of
+from mynode.relation.statistics.sampling import changes_of
 from mynode.sql.syntax.keywords import always_quoted
 
 log = structlog.get_logger(__name__)
@@ -91,10 +90,7 @@ class AnalyzerActor:
                 await self._note_changes()
                 for table_id in sorted(self._waiting):
                     await trio.lowlevel.checkpoint()
-                    try:
-                        await self._analyze_if_due(table_id)
-                    except LoadError as error:
-                        log.warning("table not analyzed yet", table=self._tables[table_id].name, error=error.message)
+                    await self._analyze_if_due(table_id)
 
     async def _note_changes(self) -> None:
         """Add the tables that have changed since the last round, or are new, to the waiting ones."""
@@ -153,9 +149,6 @@ class AnalyzerActor:
 
     def _rest_before(self, table_id: int) -> float | None:
         """How long after its last analysis the table is due; None if too little has changed."""
-        with late_import("statistics"):
-            from mynode.relation.statistics.sampling import changes_of
-
         view = self._newest_view()
         now, statistics = changes_of(view.tree, table_id), statistics_of(view, table_id)
         if not now.is_settled:

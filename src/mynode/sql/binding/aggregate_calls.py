@@ -15,7 +15,6 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.arrays import boxed
 from mynode.sql.binding.collating import has_collations, in_order, without_order
-from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded
@@ -30,6 +29,8 @@ from mynode.sql.plan.expressions import AggregateCall, Call, Coalesce, Constant,
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import ANY, BYTEA, INTEGER, JSON, JSONB, TEXT, UNKNOWN, record_of
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.routines import api as routines
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder

@@ -15,7 +15,6 @@ from mynode.sql import plan
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type, with_collation_of
 from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.documents import part_of_document
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.scope import ColumnIds
@@ -45,6 +44,7 @@ from mynode.values.types import (
     SqlType,
     array_of,
 )
+lazy from mynode.sql.collations import api as collations
 
 _FIRST: Final = Constant(1, INTEGER)
 _LEAST: Final = Constant(-MAX_INTEGER, INTEGER)

@@ -50,7 +50,6 @@ from mynode.sql.binding.coercion import (
 )
 from mynode.sql.binding.collating import may_need_keys
 from mynode.sql.binding.domains import in_domain, with_attribute_rules
-from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.literals import integer_value, literal_value
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import (
@@ -138,6 +137,8 @@ from mynode.values.types import (
     has_rows,
     is_collatable,
 )
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.routines import api as routines
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 

@@ -34,7 +34,6 @@ from mynode.relation.definitions import KEY, OWN, Document, Use, document_of, is
 from mynode.relation.dependencies import object_with
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Schema, Table, UserType, View
-from mynode.sql.binding.late import older_definitions
 from mynode.sql.binding.names import current_catalog, note_searched, type_in_table
 from mynode.sql.binding.notes import current_notes, taking_notes
 from mynode.sql.binding.session_context import as_stored
@@ -44,6 +43,7 @@ from mynode.sql.syntax.keywords import quoted
 from mynode.values.records import Record
 from mynode.values.text import format_text
 from mynode.values.types import SqlType
+lazy from mynode.upgrade import definitions as older_definitions
 
 
 class MissingObjectError(UndefinedObjectError):

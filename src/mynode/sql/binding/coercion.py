@@ -11,7 +11,6 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlError
-from mynode.sql.binding.late import routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.older_rules import by_older_rules
@@ -56,6 +55,8 @@ from mynode.values.types import (
     is_collatable,
     uncollated,
 )
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.text_search import api as text_search
 
 TYPE_OF: Final = Function("pg_typeof", (REGTYPE,), TEXT, str)
 """By the older rules, its result is a text. Where no text fits, it is a `regtype`."""

@@ -27,7 +27,6 @@ from mynode.relation.dependencies import object_with
 from mynode.relation.names import INTERNAL, RelationKey, name_of, search_path
 from mynode.relation.schema import Schema, Table
 from mynode.sql.binding.bound_trees import binding, loaded, written_text
-from mynode.sql.binding.late import collations, definitions, routines
 from mynode.sql.binding.names import (
     built_in_prefix,
     current_catalog,
@@ -79,6 +78,9 @@ from mynode.values.types import (
     has_rows,
     uncollated,
 )
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.planning import definitions
+lazy from mynode.sql.routines import api as routines
 
 NEW_LINE: Final = "\0"
 """A line break of the layout, as opposed to one in a constant. The spaces before it are removed at the end."""

@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Sequence
 
 from mynode.base.sql_errors import DatatypeMismatchError
-from mynode.sql.binding.late import json_path_changes
 from mynode.sql.binding.typed_calls import TypedCalls
+from mynode.sql.functions import json_path_changes
 from mynode.sql.functions.json_reading import subscript
 from mynode.sql.plan.expressions import Call, Expression
 from mynode.sql.syntax import ast

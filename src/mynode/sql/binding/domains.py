@@ -9,7 +9,6 @@ from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.collating import unkeyed
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, full_type_name
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -28,6 +27,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, Value, array_of, collated, is_composite, uncollated
+lazy from mynode.sql.routines import api as routines
 
 BindCondition = Callable[[Scope, ast.Expression, ColumnIds], Expression]
 

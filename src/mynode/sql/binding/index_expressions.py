@@ -15,7 +15,6 @@ from mynode.sql.binding.bound_trees import bound, loaded
 from mynode.sql.binding.collating import in_order
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.derivation import implicit
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import types_of
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
@@ -26,6 +25,7 @@ from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType, collated
+lazy from mynode.sql.routines import api as routines
 
 
 class BoundIndex(Frozen):

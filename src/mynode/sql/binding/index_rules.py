@@ -21,13 +21,11 @@ from zoneinfo import ZoneInfo
 
 from mynode.base.errors import IndexNotRebuiltError, MyNodeError, NoQuorumError
 from mynode.base.ids import NodeId
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.cluster_version import OLDER_MEMBERS, named_nodes
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.collating import SORT_KEY, without_variant
 from mynode.sql.binding.index_expressions import BoundIndex
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.session_context import as_stored
 from mynode.sql.binding.whole_types import collation_of, whole_type
 from mynode.sql.functions.volatility import converts_times
@@ -37,8 +35,9 @@ from mynode.values.doubts import Doubt, watched
 from mynode.values.rules import Rules, differing, own_rules
 from mynode.values.time_zones import zone_named
 from mynode.values.types import BPCHAR, FIXED_COLLATIONS, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
+lazy from mynode.sql.binding.older_entries import as_in_release
+lazy from mynode.sql.routines import api as routines
 
-_older_entries: Final = LateModule("mynode.sql.binding.older_entries", "indexes of the last release")
 _PATTERNS: Final = (rules.REGULAR_EXPRESSIONS, rules.UNICODE)
 _TRIGRAMS: Final = (rules.TRIGRAMS, rules.UNICODE)
 _BY_NAMES: Final = {
@@ -116,7 +115,7 @@ def _guarded_by_rows[T](
     table: Table, index: Index, bound: BoundIndex, compiled: Callable[[BoundIndex], Callable[[Row], T]], *, adds: bool
 ) -> Callable[[Row], T]:
     try:
-        compute, of_all = compiled(_older_entries.as_in_release(index, bound)), None
+        compute, of_all = compiled(as_in_release(index, bound)), None
     except Doubt as doubt:
         compute, of_all = compiled(bound), str(doubt)
 

@@ -43,7 +43,6 @@ from mynode.relation.names import (
 from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
 from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.functions.formatting import quote_identifier
@@ -72,6 +71,7 @@ from mynode.values.types import (
     is_user_defined,
     type_named,
 )
+lazy from mynode.sql.collations import api as collations
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""

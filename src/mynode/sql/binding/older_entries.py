@@ -19,7 +19,6 @@ from typing import Final
 from mynode.relation.schema import Index
 from mynode.sql.binding.collating import SORT_KEY, without_order, without_variant
 from mynode.sql.binding.index_expressions import BoundIndex
-from mynode.sql.binding.late import collations, routines
 from mynode.sql.binding.whole_types import collation_of, whole_type
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_function, resolve_operator
@@ -28,6 +27,8 @@ from mynode.values import rules
 from mynode.values.doubts import Doubt
 from mynode.values.late.collations import collator
 from mynode.values.types import FIXED_COLLATIONS, TEXT, VARCHAR, Collating, keyed
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.routines import api as routines
 
 _FIXED: Final = frozenset(each.oid for each in FIXED_COLLATIONS.values())
 _SHOWN_OTHERWISE: Final = frozenset(("real", "float4", "char", "bpchar"))

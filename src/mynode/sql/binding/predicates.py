@@ -9,7 +9,6 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.binding.coercion import matching_type
 from mynode.sql.binding.collating import has_collations
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import can_match_spaces, spelled_out
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
@@ -50,6 +49,7 @@ from mynode.values.types import (
     SqlType,
     collated,
 )
+lazy from mynode.sql.collations import api as collations
 
 _COMPARED_AS_THEY_ARE: Final = ((REAL, FLOAT), (DATE, TIMESTAMP, TIMESTAMPTZ), (NAME, TEXT))
 

@@ -16,7 +16,6 @@ from mynode.sql import plan
 from mynode.sql.binding.binder import Binder, check_condition
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.domains import checked_value, with_attribute_rules
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -25,6 +24,7 @@ from mynode.sql.functions.sequences import next_number
 from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import ANY, BOOLEAN, UNKNOWN, SqlType
+lazy from mynode.sql.partitions import api as partitions
 
 _IS_COMPUTED: Final = Function("is_computed", (ANY,), BOOLEAN, lambda _: True, strict=False)
 """A domain raises its own errors, so its rule holds if the value can be computed."""

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import current_catalog, schema_of_type
 from mynode.sql.syntax import ast
+lazy from mynode.sql.routines import api as routines
 
 
 class Twins:

@@ -20,9 +20,9 @@ from mynode.relation.definitions import FOUND, Use
 from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.relation.routines import Routine
 from mynode.relation.schema import NO_ID
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, coerce, common_type
 from mynode.sql.binding.collating import has_collations
-from mynode.sql.binding.late import CALLED, collations, routines, text_search
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.older_rules import by_older_rules, with_older_types
 from mynode.sql.binding.padding import as_alternatives, padded, spelled_out
@@ -67,6 +67,9 @@ from mynode.values.types import (
     SqlType,
     is_user_defined,
 )
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.text_search import api as text_search
 
 ANYWHERE: Final = ""
 """In place of a schema: the operator or function that belongs to the types, as for sorting. It is never a user's."""

@@ -19,7 +19,6 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.binding.aggregate_calls import aggregate_call, finished, names_aggregate, sort_key
 from mynode.sql.binding.coercion import coerce, matching_type
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.typed_calls import TypedCalls
@@ -38,6 +37,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import ANY, BIGINT, TEXT, UNKNOWN
+lazy from mynode.sql.routines import api as routines
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder

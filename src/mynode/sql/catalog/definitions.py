@@ -23,7 +23,6 @@ from mynode.sql.binding.binder import Binder, check_condition
 from mynode.sql.binding.bound_trees import own_columns
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import column_types, shown_expression, shown_keys
-from mynode.sql.binding.late import ranges
 from mynode.sql.binding.names import shown, stored_name
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -35,6 +34,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression
 from mynode.values.types import TEXTS, SqlType
+lazy from mynode.sql.ranges import api as ranges
 
 
 def method_of(index: Index | PrimaryKey) -> str:

@@ -14,7 +14,6 @@ from mynode.relation.definitions import KEY, Definition, Use, is_bound, uses_in
 from mynode.relation.dependencies import object_with
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Check, ForeignKey, Identity, Index, PrimaryKey, Schema, Table, UserType, View
-from mynode.sql.binding.late import extensions, older_definitions
 from mynode.sql.catalog.definitions import columns_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
@@ -22,6 +21,8 @@ from mynode.sql.catalog.relation_tables import CLASS_OID, CONSTRAINT_OID, NAMESP
 from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.values.types import Row
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.upgrade import definitions as older_definitions
 
 _DEFAULT_OID: Final = 2_604
 _FUNCTION_OID: Final = 1_255

@@ -21,7 +21,6 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, full_path, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Schema, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
-from mynode.sql.binding.late import large_objects, partitions, policies, routines, writable_views
 from mynode.sql.binding.names import built_in_prefix, visible_type
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.definitions import (
@@ -54,6 +53,11 @@ from mynode.values.types import (
     extension_of,
     type_of_oid,
 )
+lazy from mynode.sql.large_objects import api as large_objects
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.writable_views import api as writable_views
 
 _SAMPLED: Final = 32
 _PAGE_BYTES: Final = 8_192

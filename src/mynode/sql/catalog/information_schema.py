@@ -15,7 +15,6 @@ from mynode.relation.names import RelationKey, is_temporary, name_of, relation_k
 from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.schema import Column, ForeignKey, Identity, Table, UserType, View
 from mynode.sql.binding.bound_trees import own_columns
-from mynode.sql.binding.late import collations, writable_views
 from mynode.sql.catalog import view_definition
 from mynode.sql.catalog.definitions import check_condition_text, default_of, stored_text, with_type
 from mynode.sql.catalog.dependency_tables import uses_of
@@ -42,6 +41,8 @@ from mynode.values.types import (
     extension_of,
     uncollated,
 )
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.writable_views import api as writable_views
 
 
 def _of(catalog: Catalog, key: RelationKey) -> Row:

@@ -13,20 +13,19 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from functools import cache
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import full_path, schema_of
 from mynode.relation.roles import FIRST_IDENTITY, SELECT, identity
 from mynode.sql import plan
-from mynode.sql.binding.late import extensions, partitions, policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.privileges import PRIVATE_TABLES
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
+from mynode.sql.catalog import dependency_tables, information_schema
 from mynode.sql.catalog.access_tables import ACCESS_TABLES, OF_CURRENT_ROLE
 from mynode.sql.catalog.activity import ACTIVITY_TABLES, with_visible_texts
 from mynode.sql.catalog.filling import Filling
@@ -44,12 +43,10 @@ from mynode.sql.syntax import ast
 from mynode.values.intervals import Interval
 from mynode.values.time_zones import database_zone, zone_names
 from mynode.values.types import C_COLLATION, Row, Value, collated, is_collatable
-
-if TYPE_CHECKING:
-    from mynode.sql.catalog import dependency_tables, information_schema
-else:
-    dependency_tables = LateModule("mynode.sql.catalog.dependency_tables", "pg_depend and pg_rewrite")
-    information_schema = LateModule("mynode.sql.catalog.information_schema", "information_schema")
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.routines import api as routines
 
 STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"

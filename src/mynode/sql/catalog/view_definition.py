@@ -30,7 +30,6 @@ from mynode.relation.schema import View
 from mynode.sql.binding.bound_trees import written_text
 from mynode.sql.binding.column_names import implied_name
 from mynode.sql.binding.definition_text import NEW_LINE, ExpressionPrinter, laid_out, type_text
-from mynode.sql.binding.late import definitions
 from mynode.sql.binding.names import visible_relation
 from mynode.sql.binding.notes import Notes
 from mynode.sql.binding.scope import Source
@@ -40,6 +39,7 @@ from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.expressions import ColumnValue, Expression, OuterValue, PlanColumn, walk
 from mynode.sql.syntax import ast
 from mynode.values.types import Value
+lazy from mynode.sql.planning import definitions
 
 _INDENT: Final = 8
 _ITEM_INDENT: Final = 4

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.collations.binding import call_of as call_of
 from mynode.sql.collations.binding import function_for as function_for

@@ -14,12 +14,12 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from dataclasses import replace
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.base.interned import interned
 from mynode.base.limits import PORTION
 from mynode.base.pausing import pause_if_due
-from mynode.base.process.imports import LateModule
+from mynode.sql.functions import regular_expressions
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.like_escape import like_escape
 from mynode.sql.functions.patterns import like
@@ -27,11 +27,6 @@ from mynode.sql.functions.strings import capitalize
 from mynode.values.late import icu
 from mynode.values.portions import change, joined, lower, upper
 from mynode.values.types import TEXT, Collating
-
-if TYPE_CHECKING:
-    from mynode.sql.functions import regular_expressions
-else:
-    regular_expressions = LateModule("mynode.sql.functions.regular_expressions", "regular expressions")
 
 type _Change = Callable[[str], str]
 

@@ -32,7 +32,6 @@ from mynode.relation.roles import (
 )
 from mynode.relation.routines import USUAL_GRANTS
 from mynode.relation.schema import Database, Schema, Sequence, Table, View
-from mynode.sql.binding.late import large_objects, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, use_types
 from mynode.sql.binding.privileges import (
     OF_TYPES,
@@ -58,6 +57,8 @@ from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
+lazy from mynode.sql.large_objects import api as large_objects
+lazy from mynode.sql.routines import api as routines
 
 _FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f"}
 _WITH_PRIVILEGES: Final = (*_FUTURE, "PROCEDURE", "DATABASE", "LARGE OBJECT")

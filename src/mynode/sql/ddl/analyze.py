@@ -16,11 +16,11 @@ from mynode.relation.statistics.records import Distribution, expression_slots
 from mynode.relation.statistics.sampling import Sample, sample_of
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import column_types
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import current_role, has_privilege
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Completion, Notice
+lazy from mynode.sql.partitions import api as partitions
 
 _WARNING: Final = "01000"
 _MOST_COMPUTED: Final = 5_000

@@ -6,9 +6,9 @@ from functools import partial
 from typing import TypeAlias, assert_never
 
 from mynode.sql import plan
-from mynode.sql.binding.late import routines
 from mynode.sql.ddl import access_changes, alter_table, analyze, schema_changes
 from mynode.sql.execution.context import Execute, without_rows
+lazy from mynode.sql.routines import api as routines
 
 Command: TypeAlias = (
     plan.CatalogChange

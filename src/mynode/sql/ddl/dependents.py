@@ -12,12 +12,12 @@ from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.definitions import definitions_in, document_of, is_bound, with_definitions
 from mynode.relation.dependencies import Need, changes_between, dependents_on
 from mynode.sql import plan
-from mynode.sql.binding.late import cascade
 from mynode.sql.binding.names import use_types
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema import open_constants
 from mynode.sql.syntax import ast
+lazy from mynode.sql import cascade
 
 
 def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:

@@ -41,7 +41,6 @@ from mynode.relation.roles import (
     reached,
 )
 from mynode.relation.schema import Database, Schema
-from mynode.sql.binding.late import large_objects
 from mynode.sql.binding.privileges import (
     KINDS,
     check_may_set,
@@ -59,6 +58,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.datetime_texts import parse_timestamptz
 from mynode.values.types import MAX_INTEGER
+lazy from mynode.sql.large_objects import api as large_objects
 
 _RESERVED: Final = frozenset({"public", "none", "current_user", "current_role", "session_user"})
 _NEVER: Final = "infinity"

@@ -8,19 +8,18 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final, assert_never
+from typing import Final, assert_never
 
-from mynode.base.process.imports import LargeLateModule
 from mynode.relation.catalog import Catalog
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.binding.late import hedging, partitions, routines
 from mynode.sql.execution import (
     carried,
     changes,
     copied,
     foreign_keys,
+    hedging,
     insert_or,
     merge,
     numbered_rows,
@@ -49,11 +48,9 @@ from mynode.sql.plan.expressions import PlanColumn, is_volatile
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import assigned_by, is_volatile_plan, nodes, nodes_read_whole, only_inserts, volatile_sources
 from mynode.values.types import Row
-
-if TYPE_CHECKING:
-    from mynode.sql.execution.vectors import build as vectors
-else:
-    vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
+lazy from mynode.sql.execution.vectors import build as vectors
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.routines import api as routines
 
 _NO_PARTITIONS: Final = Catalog(0, {})
 

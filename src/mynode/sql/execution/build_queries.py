@@ -15,16 +15,14 @@ from copy import copy
 from dataclasses import replace
 from functools import cache, partial
 from itertools import filterfalse
-from typing import TYPE_CHECKING, Final, Self, TypeGuard, assert_never
+from typing import Final, Self, TypeGuard, assert_never
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LargeLateModule, LateModule
 from mynode.relation.paths import AccessPath
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import hedging, inverted
 from mynode.sql.execution import (
     analyze,
     batched_lookups,
@@ -32,9 +30,15 @@ from mynode.sql.execution import (
     copied,
     digests,
     function_rows,
+    grid_scan,
     grouping,
+    hedging,
     index_expressions,
     kept_filter,
+    laterals,
+    long_scans,
+    needles,
+    nested_loops,
     numbered_rows,
     operators,
     recursion,
@@ -129,18 +133,8 @@ from mynode.sql.plan.parts import (
     volatile_sources,
 )
 from mynode.values.types import BOOLEAN, SHORT_TYPES, Row
-
-if TYPE_CHECKING:
-    from mynode.sql.execution import grid_scan, laterals, long_scans, needles, nested_loops
-    from mynode.sql.execution.vectors import build as vectors
-else:
-    grid_scan = LateModule("mynode.sql.execution.grid_scan", "scans of several columns of an index")
-    laterals = LateModule("mynode.sql.execution.laterals", "LATERAL")
-    long_scans = LateModule("mynode.sql.execution.long_scans", "long scans")
-    needles = LateModule("mynode.sql.execution.needles", "long scans")
-    nested_loops = LateModule("mynode.sql.execution.nested_loops", "joins without keys")
-    vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
-
+lazy from mynode.sql.execution.vectors import build as vectors
+lazy from mynode.sql.inverted import api as inverted
 
 _MANY_OPERATORS: Final = 100
 _FEW_LATERALS: Final = 100

@@ -37,10 +37,10 @@ from mynode.relation.references import Reference
 from mynode.relation.routines import Trigger
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ForeignKey, Index, Table
-from mynode.sql.binding.late import partitions
 from mynode.sql.execution.violations import nothing_referred_to
 from mynode.sql.plan.result import Notice
 from mynode.values.types import Row
+lazy from mynode.sql.partitions import api as partitions
 
 if TYPE_CHECKING:
     from mynode.sql.execution.context import ExecutionContext

@@ -37,7 +37,6 @@ from mynode.relation.names import RelationKey
 from mynode.relation.references import Reference
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import ReferentialAction
-from mynode.sql.binding.late import partitions
 from mynode.sql.execution.acting import as_owner, check_action
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.deferral import reference_of
@@ -47,6 +46,7 @@ from mynode.sql.execution.violations import nothing_referred_to
 from mynode.values.compare import exact
 from mynode.values.restrictions import stored_as
 from mynode.values.types import Row
+lazy from mynode.sql.partitions import api as partitions
 
 _PORTION: Final = MAX_ROW_LOCKS
 """How many notes of one kind are kept in memory."""

@@ -16,7 +16,6 @@ from mynode.relation.definitions import is_bound, uses_in
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding import index_rules
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
-from mynode.sql.binding.late import inverted, routines
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
@@ -26,6 +25,8 @@ from mynode.sql.plan.implication import all_imply
 from mynode.values.rules import Rules
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
+lazy from mynode.sql.inverted import api as inverted
+lazy from mynode.sql.routines import api as routines
 
 
 @dataclass(slots=True)

@@ -18,12 +18,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import cache
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.base.process.imports import LargeLateModule
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Run
 from mynode.mvcc.stretches import COLUMN_CACHE, Stretch, stretches
@@ -38,11 +37,7 @@ from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.optimizer.condition_order import early_parts
 from mynode.sql.plan.expressions import Expression, columns_in, conjunction
 from mynode.values.sizes import estimated_bytes
-
-if TYPE_CHECKING:
-    from mynode.sql.execution.vectors import build as vectors
-else:
-    vectors = LargeLateModule("mynode.sql.execution.vectors.build", "large scans")
+lazy from mynode.sql.execution.vectors import build as vectors
 
 KeyFinder: TypeAlias = Callable[[Stretch, ExecutionContext, int], list[bytes]]
 """See `ColumnScan.passing_keys`."""

@@ -4,16 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from importlib import import_module
 from itertools import chain
-from types import ModuleType
 from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import late_import
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
 from mynode.sql import plan
-from mynode.sql.binding.late import large_objects
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import (
@@ -26,6 +22,7 @@ from mynode.sql.catalog.tables import (
     system_rows,
     system_rows_with,
 )
+from mynode.sql.execution import statistics
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, Execute, ExecutionContext, RowsOf, in_batches, without_rows
 from mynode.sql.execution.spool import Spool
@@ -33,6 +30,7 @@ from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
+lazy from mynode.sql.large_objects import api as large_objects
 
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
@@ -72,11 +70,6 @@ def notifying(channel: str, payload: str) -> Execute:
     return without_rows(run)
 
 
-def _statistics() -> ModuleType:
-    with late_import("statistics"):
-        return import_module("mynode.sql.execution.statistics")
-
-
 def catalog_rows(name: str, unused: frozenset[int]) -> Batches:
     """All rows of a system table. The columns at the `unused` ordinals may have any value."""
     if name in LIVE_TABLES:
@@ -101,7 +94,7 @@ def _estimated_rows(context: ExecutionContext, row: Row) -> int:
 
 
 def _activity(column: str, context: ExecutionContext, row: Row) -> Value:
-    found: Value = _statistics().activity(column, context, row)
+    found: Value = statistics.activity(column, context, row)
     return found
 
 
@@ -143,7 +136,7 @@ def _with_state(rows: Sequence[Row], changing: Mapping[int, _State], context: Ex
 
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
     if name == VALUES_TABLE:
-        return list(completed(name, _statistics().VALUE_COLUMNS, _statistics().value_rows(context)))
+        return list(completed(name, statistics.VALUE_COLUMNS, statistics.value_rows(context)))
     if name in CLUSTER_TABLES and context.settings is not None:
         columns, rows = CLUSTER_TABLES[name]
         return list(completed(name, columns, rows(context)))

@@ -13,7 +13,7 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Sequence
 from itertools import chain
-from typing import TYPE_CHECKING, Any, Final, Self, overload
+from typing import Any, Final, Self, overload
 
 from msgspec import Struct, field
 
@@ -21,16 +21,10 @@ from mynode.base import intake
 from mynode.base.disk.temporary import Block
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
-from mynode.base.process.imports import LateModule
 from mynode.sql.execution.context import Memory, in_batches
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
-
-if TYPE_CHECKING:
-    from mynode.sql.execution import spool_blocks
-else:
-    spool_blocks = LateModule("mynode.sql.execution.spool_blocks", "temporary files")
-
+lazy from mynode.sql.execution import spool_blocks
 
 _BACKLOG_ROWS: Final = 64
 _LOADED_BLOCKS: Final = 32

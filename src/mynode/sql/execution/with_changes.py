@@ -24,7 +24,6 @@ from mynode.mvcc.writeset import KeySet
 from mynode.relation.indexes import IndexEntries
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.binding.late import routines
 from mynode.sql.execution.changes import changed_by_routine, fires_before_statement
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.output import KeptBatches
@@ -35,6 +34,7 @@ from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.parts import assigned_by, outer_columns
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
+lazy from mynode.sql.routines import api as routines
 
 Step: TypeAlias = tuple[int, Execute]
 """A change, and the `id()` of its plan node."""

@@ -5,19 +5,15 @@ from __future__ import annotations
 import re
 from collections.abc import Callable
 from functools import partial
-from typing import TYPE_CHECKING, Final
+from typing import Final
+
+import bcrypt
 
 from mynode.base.pausing import wait_for
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sleeping import InThread
 from mynode.values.types import INTEGER, TEXT
-
-if TYPE_CHECKING:
-    import bcrypt
-else:
-    bcrypt = LateModule("bcrypt", "crypt and gen_salt")
 
 _SALT: Final = re.compile(r"\$2[aby]\$(\d\d)\$[./A-Za-z0-9]{22}")
 _COSTS: Final = range(4, 17)

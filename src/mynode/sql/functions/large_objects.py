@@ -1,20 +1,18 @@
-"""The signatures of the functions of large objects. `mynode.sql.large_objects` is imported when one is first called."""
+"""The signatures of the functions of large objects. Their code is in `mynode.sql.large_objects`."""
 
 from __future__ import annotations
 
 from collections.abc import Mapping
 from typing import Final
 
-from mynode.base.process.imports import LateModule
 from mynode.sql.functions.function import Function
 from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TEXT, VOID, SqlType, Value
-
-_IMPLEMENTATIONS: Final = LateModule("mynode.sql.large_objects.functions", "large objects")
+lazy from mynode.sql.large_objects import functions as implementations
 
 
 def _function(name: str, result: SqlType, *parameters: SqlType) -> Function:
     def call(*arguments: object) -> Value:
-        value: Value = getattr(_IMPLEMENTATIONS, name)(*arguments)
+        value: Value = getattr(implementations, name)(*arguments)
         return value
 
     return Function(name, parameters, result, call, takes_context=True, volatile=True)

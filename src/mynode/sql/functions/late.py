@@ -11,10 +11,10 @@ from collections.abc import Container, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import cache
+from importlib import import_module
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
-from mynode.base.process.imports import LateModule
 from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import search_path
 from mynode.sql.functions.function import Function
@@ -149,12 +149,12 @@ def names_of(owner: str | None) -> list[str]:
 
 
 def members(owner: str | None) -> Sequence[Function]:
-    """The owner's functions and operators. Raises `LoadError`."""
+    """The owner's functions and operators."""
     return [function for module, (each, _) in MEMBERS.items() if each == owner for function in functions_in(module)]
 
 
 def late_functions(name: str, usable: Sequence[str | None]) -> list[Function]:
-    """The functions or operators with this name that belong to these owners. Raises `LoadError`."""
+    """The functions or operators with this name that belong to these owners."""
     modules = (module for module in _modules().get(name, ()) if MEMBERS[module][0] in usable)
     return [function for module in modules for function in functions_in(module) if function.name == name]
 
@@ -165,9 +165,9 @@ def names_in(module: str) -> list[str]:
 
 
 def functions_in(module: str) -> Sequence[Function]:
-    """The functions and operators of a key of `MEMBERS`. Raises `LoadError`."""
+    """The functions and operators of a key of `MEMBERS`."""
     pause_if_due()
-    found: Sequence[Function] = LateModule(f"mynode.sql.{module}", "a function").FUNCTIONS
+    found: Sequence[Function] = import_module(f"mynode.sql.{module}").FUNCTIONS
     return found
 
 

@@ -29,11 +29,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial, reduce
-from typing import TYPE_CHECKING, Final, NamedTuple
+from typing import Final, NamedTuple
 
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import AmbiguousFunctionError, SqlError, UndefinedFunctionError
 from mynode.relation.names import SearchPath
+from mynode.sql.functions import ranges
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
@@ -145,10 +145,6 @@ _LOADED: Final = (
 _OPERATORS: Final = _by_name(function for function in _LOADED if function.is_operator)
 _FUNCTIONS: Final = _by_name(function for function in _LOADED if not function.is_operator)
 _FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result is TEXT)  # Dumps turn it into btrim.
-if TYPE_CHECKING:
-    from mynode.sql.functions import ranges
-else:
-    ranges = LateModule("mynode.sql.functions.ranges", "range types")
 
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _CACHED_CHOICES: Final = 4_096
@@ -180,7 +176,7 @@ _EVERYWHERE: Final = Search()
 
 
 def all_functions() -> Sequence[Function]:
-    """The built-in functions and operators, without those of full-text search. Raises `LoadError`."""
+    """The built-in functions and operators, without those of full-text search."""
     return (*_LOADED, *members(BUILT_IN))
 
 

@@ -1,4 +1,4 @@
-"""Inverted indexes (GIN). A node imports this package when a statement first needs it (`binding.late`).
+"""Inverted indexes (GIN).
 
 An inverted index has an entry for each term of a value, such as each element of an array. A column's operator class
 says which terms a value has, and which terms a row must have to pass a condition. The index only rules rows out; the

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.inverted.classes import term_finder as term_finder
 from mynode.sql.inverted.conditions import search_for as search_for

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
+from importlib import import_module
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
-from mynode.base.process.imports import LateModule
 from mynode.relation.postings import NOTHING, Search, all_of, any_of
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import column_types
@@ -65,7 +65,7 @@ def classes_of(table: Table, index: Index) -> list[Terms]:
 
 
 def _imported(module: str) -> Terms:
-    terms: Terms = LateModule(f"mynode.sql.{module}", "an operator class").TERMS
+    terms: Terms = import_module(f"mynode.sql.{module}").TERMS
     return terms
 
 

@@ -11,7 +11,6 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.relation.postings import NOTHING, Search, all_of, any_of
 from mynode.sql import plan
-from mynode.sql.binding.late import ranges
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.inverted.classes import classes_of
@@ -20,6 +19,7 @@ from mynode.sql.plan.expressions import And, Call, Expression, Or, conjuncts, is
 from mynode.sql.plan.spellings import is_implied
 from mynode.values.arrays import Array, elements
 from mynode.values.types import CITEXT, INTEGERS, JSONB, TEXT, TSQUERY, VARCHAR, SqlType, Value, holds_the_same
+lazy from mynode.sql.ranges import api as ranges
 
 
 class _Key(Frozen):

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.large_objects.access import change_grants as change_grants
 from mynode.sql.large_objects.access import change_owned as change_owned

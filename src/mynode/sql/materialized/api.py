@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.materialized.refresh import refusing_unpopulated as refusing_unpopulated
 from mynode.sql.materialized.refresh import rows_of as rows_of

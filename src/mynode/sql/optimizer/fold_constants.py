@@ -25,13 +25,13 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_column, as_implicit
-from mynode.sql.binding.late import spellings
 from mynode.sql.binding.whole_types import COLLATE
 from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.rewriting import change_expressions
+from mynode.sql.plan import spellings
 from mynode.sql.plan.expressions import (
     And,
     Call,

@@ -28,7 +28,6 @@ from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, bet_on_index, is_hedged, rows_worth
 from mynode.sql.optimizer.costs import cost_of
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.rewriting import replaced, would_swell
 from mynode.sql.optimizer.sort_by_index import sort_by_index
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
@@ -43,6 +42,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import below_filter, is_volatile_plan, looked_up, outer_columns
 from mynode.values.types import BIGINT
+lazy from mynode.sql.optimizer import key_grids
 
 _ONE: Final = Constant(1, BIGINT)
 _STAKE: Final = 0.02

@@ -21,7 +21,7 @@ from mynode.sql.optimizer.join_arrays import join_arrays
 from mynode.sql.optimizer.join_subqueries import join_subqueries
 from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
-from mynode.sql.optimizer.late import given_values, late_rule, sort_after_all
+from mynode.sql.optimizer.late import late_rule
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.or_to_in import or_to_in
 from mynode.sql.optimizer.order_joins import order_joins
@@ -45,6 +45,7 @@ from mynode.sql.optimizer.use_inverted_index import use_inverted_index
 from mynode.sql.plan.expressions import children
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
+lazy from mynode.sql.optimizer import given_values, sort_after_all
 
 
 def _has_view_with_subqueries(top: plan.QueryNode) -> bool:

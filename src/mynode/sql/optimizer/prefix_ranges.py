@@ -11,11 +11,11 @@ from __future__ import annotations
 import re
 import sys
 from collections.abc import Callable, Iterator, Sequence
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.base.limits import MAX_KEY_BYTES
-from mynode.base.process.imports import LateModule
 from mynode.sql import plan
+from mynode.sql.functions import regular_expressions
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison
 from mynode.sql.optimizer.estimate import has_statistics
@@ -23,11 +23,6 @@ from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_steady
 from mynode.values.types import TEXT
-
-if TYPE_CHECKING:
-    from mynode.sql.functions import regular_expressions
-else:
-    regular_expressions = LateModule("mynode.sql.functions.regular_expressions", "regular expressions")
 
 NARROW: Final = 0.05
 """A range with a greater share of the rows is not worth a variant of the plan."""

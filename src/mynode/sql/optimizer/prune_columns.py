@@ -19,7 +19,6 @@ from mynode.base.pausing import with_pauses
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import finds_single_rows
-from mynode.sql.optimizer.late import fetch_late
 from mynode.sql.optimizer.single_rows import is_one_to_one
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of, is_volatile
 from mynode.sql.plan.parts import (
@@ -31,6 +30,7 @@ from mynode.sql.plan.parts import (
     with_scans,
 )
 from mynode.values.types import SHORT_TYPES
+lazy from mynode.sql.optimizer import fetch_late
 
 Wanted: TypeAlias = Set[PlanColumn]
 

@@ -17,7 +17,6 @@ from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import VECTOR_GAIN, cost_of
 from mynode.sql.optimizer.estimate import has_statistics
-from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.optimizer.usable_paths import usable_paths
 from mynode.sql.optimizer.use_index import without_index
@@ -25,6 +24,7 @@ from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conju
 from mynode.sql.plan.parts import below_filter, filter_conditions
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
+lazy from mynode.sql.optimizer import key_grids
 
 
 def skip_duplicates(node: plan.QueryNode) -> plan.QueryNode:

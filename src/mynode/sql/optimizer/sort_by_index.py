@@ -31,12 +31,10 @@ from typing import Final
 from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
-from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.bets import bet, bet_on_index, rows_worth
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import RUN, UNEVEN, cost_of, cost_of_start, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
-from mynode.sql.optimizer.late import key_grids, label_order
 from mynode.sql.optimizer.push_down_limits import first_rows
 from mynode.sql.optimizer.selectivity import are_known_at_start, known, passing_share
 from mynode.sql.optimizer.usable_paths import keys_of, usable_paths
@@ -45,6 +43,8 @@ from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conju
 from mynode.sql.plan.parts import below_filter, filter_conditions, unfiltered
 from mynode.values.compare import has_labels
 from mynode.values.types import BIGINT
+lazy from mynode.sql.inverted import api as inverted
+lazy from mynode.sql.optimizer import key_grids, label_order
 
 _FEW: Final = 0.02
 _COMMON: Final = 0.5

@@ -43,7 +43,6 @@ from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, C
 from mynode.sql.optimizer.costs import cost_of, routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
 from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.late import key_grids
 from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
@@ -61,6 +60,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import address_of, outer_columns
 from mynode.values.types import SqlType
+lazy from mynode.sql.optimizer import key_grids
 
 MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""

@@ -15,10 +15,10 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.binding.late import inverted
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.selectivity import are_known_at_start
 from mynode.sql.plan.expressions import conjunction, conjuncts
+lazy from mynode.sql.inverted import api as inverted
 
 _FEW_ENTRIES: Final = 32
 

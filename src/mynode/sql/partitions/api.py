@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.partitions.alterations import check_not_in_key as check_not_in_key
 from mynode.sql.partitions.alterations import with_partitions_altered as with_partitions_altered

@@ -25,8 +25,8 @@ from mynode.relation.references import Reference, unique_ordinals
 from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.index_expressions import shown_keys
-from mynode.sql.binding.late import CALLED, routines
 from mynode.sql.binding.names import TableNames, current_catalog
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import in_session, session_context
@@ -51,6 +51,7 @@ from mynode.sql.planning.conflicts import arbiters
 from mynode.sql.syntax import ast
 from mynode.values.text import format_text
 from mynode.values.types import BOOLEAN, Row, Value
+lazy from mynode.sql.routines import api as routines
 
 if TYPE_CHECKING:
     from mynode.sql.routines.triggers import Firing

@@ -24,7 +24,6 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import NO_ID, Index, Table
 from mynode.sql import plan
 from mynode.sql.binding.index_expressions import bound_index, column_types
-from mynode.sql.binding.late import extensions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.index_methods import inverted_classes
@@ -36,6 +35,7 @@ from mynode.sql.partitions.tree import node_of, with_partitions
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax import ast
+lazy from mynode.sql.extensions import api as extensions
 
 
 def plan_reindex(statement: ast.Reindex, tables: TableNames) -> plan.Compiled:

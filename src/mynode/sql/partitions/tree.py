@@ -31,7 +31,6 @@ from mynode.relation.schema import EXPRESSION, NO_ID, Index, KeyColumn, Partitio
 from mynode.sql.binding.bound_trees import loaded, without_names, written_text
 from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.index_expressions import column_types
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.late import current_additions
@@ -43,6 +42,7 @@ from mynode.values.key_codec import encode_value
 from mynode.values.rules import COLLATIONS, FUNCTIONS, differing, own_rules
 from mynode.values.text import parse_text
 from mynode.values.types import Row, SqlType, Value
+lazy from mynode.sql.collations import api as collations
 
 Span: TypeAlias = tuple[bytes, bytes]
 """The encoded keys with low <= key < high."""

@@ -33,7 +33,6 @@ from mynode.sql.binding import partial_assignments
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import assignment_mismatch, coerce
 from mynode.sql.binding.domains import with_attribute_rules
-from mynode.sql.binding.late import policies, routines, writable_views
 from mynode.sql.binding.names import TableNames, current_catalog, find_column
 from mynode.sql.binding.notes import note_meaning
 from mynode.sql.binding.open_types import column_values
@@ -53,6 +52,9 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
 from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT
+lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.writable_views import api as writable_views
 
 _MAY_READ: Final = (ast.ColumnReference, ast.WholeRow, ast.Star, ast.OnConflict)
 

@@ -18,10 +18,10 @@ from mynode.relation.schema import Index, Table
 from mynode.sql.binding.coercion import as_column, as_implicit
 from mynode.sql.binding.collating import without_order
 from mynode.sql.binding.index_expressions import BoundIndex, bind_index_condition, bind_index_expression, bound_index
-from mynode.sql.binding.late import spellings
 from mynode.sql.binding.names import find_column
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.whole_types import COLLATE
+from mynode.sql.plan import spellings
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, columns_of, conjuncts, rewrite
 from mynode.sql.syntax import ast
 

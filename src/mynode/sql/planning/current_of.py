@@ -17,13 +17,13 @@ from mynode.relation.keys import row_prefix
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.typed_calls import ANYWHERE, TypedCalls
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.row_versions import key_and_origin
 from mynode.sql.plan.expressions import And, Call, ColumnValue, Expression
 from mynode.values.types import BYTEA, TEXT, Row, Value
+lazy from mynode.sql.partitions import api as partitions
 
 
 class _Context(Protocol):

@@ -19,7 +19,6 @@ from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.bound_trees import binding, loaded
 from mynode.sql.binding.domains import domain_scope
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression
-from mynode.sql.binding.late import routines
 from mynode.sql.binding.names import TableNames, types_of, use_types
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes
@@ -31,6 +30,7 @@ from mynode.sql.functions.object_names import find_object
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.storage.tree import Tree
 from mynode.values.types import SqlType
+lazy from mynode.sql.routines import api as routines
 
 
 def binder_of(definition: Definition, catalog: Catalog) -> Callable[[Any], object]:

@@ -37,7 +37,6 @@ from mynode.relation.schema import Table, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.derivation import as_implicit_type
-from mynode.sql.binding.late import policies, routines
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, domain_named, resolve_type
 from mynode.sql.binding.notes import Merged, current_notes, note_columns, note_meaning
 from mynode.sql.binding.older_rules import by_older_rules
@@ -69,6 +68,8 @@ from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, record_of, with_whole_parts
+lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.routines import api as routines
 
 type Members = Sequence[tuple[object, Use | None]]
 """As in `Notes.members`."""

@@ -30,7 +30,6 @@ from mynode.relation.dependencies import relations_below
 from mynode.relation.roles import DELETE, INSERT, SELECT, TRUNCATE, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import Scope, Source
 from mynode.sql.functions.row_locks import IS_FREE, LOCK_FOR_OUTER, LOCK_PAGE, LOCK_ROW
@@ -40,6 +39,7 @@ from mynode.sql.plan.result import ROW_KEY
 from mynode.sql.planning.select_list import Output
 from mynode.sql.syntax import ast
 from mynode.values.types import TEXT
+lazy from mynode.sql.partitions import api as partitions
 
 _WITHOUT_ROWS: Final = "FOR UPDATE is not allowed with"
 

@@ -15,7 +15,6 @@ from mynode.mvcc.locks import ROW_EXCLUSIVE
 from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.roles import SELECT
 from mynode.sql import plan
-from mynode.sql.binding.late import policies
 from mynode.sql.binding.scope import Scope
 from mynode.sql.binding.stored_expressions import row_rules
 from mynode.sql.binding.subqueries import Pending, per_row
@@ -27,6 +26,7 @@ from mynode.sql.planning.from_clause import join_with_subqueries, named_rows, si
 from mynode.sql.planning.targets import Target
 from mynode.sql.syntax import ast
 from mynode.values.types import TEXT
+lazy from mynode.sql.policies import api as policies
 
 
 class MergePlanner(ChangePlanner):

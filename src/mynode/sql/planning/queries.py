@@ -17,9 +17,7 @@ from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from itertools import chain
-from typing import TYPE_CHECKING
 
-from mynode.base.process.imports import LateModule
 from mynode.base.sql_errors import (
     DuplicateAliasError,
     InvalidColumnReferenceError,
@@ -54,7 +52,7 @@ from mynode.sql.plan.expressions import (
     walk,
     with_children,
 )
-from mynode.sql.planning import plain_rows, recursion, set_operations
+from mynode.sql.planning import plain_rows, recursion, search_cycle, set_operations
 from mynode.sql.planning.from_clause import FromPlanner, Rows, called
 from mynode.sql.planning.grouping import Grouping, aggregate_calls, grouping_sets, with_determined, wrong_grouping
 from mynode.sql.planning.locking import (
@@ -83,11 +81,6 @@ from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import BIGINT, RECORD
-
-if TYPE_CHECKING:
-    from mynode.sql.planning import search_cycle
-else:
-    search_cycle = LateModule("mynode.sql.planning.search_cycle", "SEARCH and CYCLE")
 
 
 class QueryPlanner:

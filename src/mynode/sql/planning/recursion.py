@@ -21,7 +21,6 @@ from mynode.base.sql_errors import (
 from mynode.sql import plan
 from mynode.sql.binding.coercion import matching_type
 from mynode.sql.binding.collating import unkeyed
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -35,6 +34,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import Nesting, named_tables
 from mynode.values.padding import has_chars
 from mynode.values.types import NAME, RECORD, TEXT, Row, Value
+lazy from mynode.sql.collations import api as collations
 
 
 class LastRows(Frozen):

@@ -18,7 +18,6 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.collating import check_decided
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.notes import current_notes, note_columns, note_meaning, note_row
 from mynode.sql.binding.row_values import all_entries
 from mynode.sql.binding.scope import ColumnIds, Scope
@@ -33,6 +32,7 @@ from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.windows import window_calls
 from mynode.sql.syntax import ast
 from mynode.values.types import UNKNOWN, SqlType
+lazy from mynode.sql.collations import api as collations
 
 HIDDEN: Final = "\0"
 """The beginning of a column name that `*` leaves out; see `search_cycle`."""

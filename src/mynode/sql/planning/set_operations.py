@@ -8,7 +8,6 @@ from dataclasses import replace
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql import plan
 from mynode.sql.binding.coercion import common_type
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.open_types import column_values, with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -17,6 +16,7 @@ from mynode.sql.binding.whole_types import shared, whole_type
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType, collated, uncollated
+lazy from mynode.sql.collations import api as collations
 
 
 def set_operation(

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.policies.catalog_tables import FILLINGS as FILLINGS
 from mynode.sql.policies.catalog_tables import expression as expression

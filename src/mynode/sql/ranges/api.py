@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.ranges.exclusion import check_operators as check_operators
 from mynode.sql.ranges.exclusion import exclusion_index as exclusion_index

@@ -1,4 +1,4 @@
-"""Functions, procedures and triggers. A node imports this package when a statement first needs it (`binding.late`).
+"""Functions, procedures and triggers.
 
 A routine runs statements through the engine, in the transaction of the statement that called it. It has no effects
 outside that transaction, so the session can undo the calling statement and run it again. The state machine sees only

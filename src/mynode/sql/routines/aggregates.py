@@ -20,9 +20,9 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import identity
 from mynode.relation.routines import Aggregation, Routine, TypeReference
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.collating import unkeyed
 from mynode.sql.binding.derivation import implicit
-from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes, taking_notes
 from mynode.sql.binding.parameters import ParameterTypes

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.routines.activation import with_routines as with_routines
 from mynode.sql.routines.aggregates import bind_aggregate as bind_aggregate

@@ -16,8 +16,8 @@ from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.collating import unkeyed
-from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.names import SEARCHED, TableNames
 from mynode.sql.binding.padding import padded
 from mynode.sql.binding.privileges import Needs

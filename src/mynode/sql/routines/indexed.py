@@ -38,7 +38,7 @@ from mynode.relation.roles import SUPERUSER_ID
 from mynode.relation.routines import USUAL_GRANTS, Routine
 from mynode.relation.schema import NO_ID, Index, Schema, Table, UserType
 from mynode.sql.binding.bound_trees import MissingObjectError, loaded, without_names
-from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
 from mynode.sql.engine import SqlEngine

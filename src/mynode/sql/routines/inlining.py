@@ -22,7 +22,7 @@ from mynode.relation.roles import EVERYBODY, EXECUTE, USAGE
 from mynode.relation.routines import Routine
 from mynode.sql import plan
 from mynode.sql.binding.binder import Binder
-from mynode.sql.binding.late import CALLED
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.names import TableNames, mentions_ctid
 from mynode.sql.binding.row_values import entries_of
 from mynode.sql.binding.scope import ColumnIds, Scope

@@ -16,7 +16,6 @@ from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.references import Reference
 from mynode.relation.schema import ReferentialAction
-from mynode.sql.binding.late import partitions
 from mynode.sql.execution.acting import as_owner, check_action
 from mynode.sql.execution.changes import RowWriter
 from mynode.sql.execution.context import ExecutionContext
@@ -27,6 +26,7 @@ from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.events import Handler
 from mynode.sql.routines.table_writer import TableWriter
 from mynode.values.types import Row
+lazy from mynode.sql.partitions import api as partitions
 
 _MOST_KEPT: Final = MAX_ROW_LOCKS
 """How many parents, and how many children, a `_Children` keeps."""

@@ -35,10 +35,10 @@ from mynode.relation.routines import Parameter, Routine, TypeReference
 from mynode.relation.schema import NO_ID, UserType
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound
+from mynode.sql.binding.called import CALLED
 from mynode.sql.binding.coercion import as_regtype, coerce, matching_type
 from mynode.sql.binding.collating import as_argument, unkeyed
 from mynode.sql.binding.derivation import implicit
-from mynode.sql.binding.late import CALLED
 from mynode.sql.binding.named_arguments import in_order
 from mynode.sql.binding.names import current_catalog
 from mynode.sql.binding.notes import current_notes

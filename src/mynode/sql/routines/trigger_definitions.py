@@ -20,7 +20,6 @@ from mynode.relation.catalog import new_id, put_object
 from mynode.relation.roles import EXECUTE, OWNERSHIP, USAGE
 from mynode.relation.routines import BUILT_IN_TRIGGERS, Trigger
 from mynode.relation.schema import NO_ID, Table, View
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.privileges import current_role
 from mynode.sql.binding.stored_expressions import bind_when
@@ -33,6 +32,7 @@ from mynode.sql.routines.definitions import check_needs, find_routine
 from mynode.sql.schema.defining import defined
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+lazy from mynode.sql.partitions import api as partitions
 
 _MAY_ADD_TRIGGERS: Final = "t"
 

@@ -20,7 +20,6 @@ from mynode.relation.roles import Identity, identity
 from mynode.relation.routines import BUILT_IN_TRIGGERS, SUPPRESS_REDUNDANT, Trigger
 from mynode.relation.schema import Table
 from mynode.sql.binding.bound_trees import bound
-from mynode.sql.binding.late import text_search
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.stored_expressions import bind_when
@@ -39,6 +38,7 @@ from mynode.values.packing import pack
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row, SqlType, array_of
+lazy from mynode.sql.text_search import api as text_search
 
 _OTHER_VARIABLES: Final = [
     DataType(each) for each in (NAME, TEXT, TEXT, TEXT, OID, NAME, NAME, NAME, INTEGER, TEXT_ARRAY)

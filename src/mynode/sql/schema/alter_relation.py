@@ -15,7 +15,6 @@ from mynode.base.sql_errors import (
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default
@@ -23,6 +22,7 @@ from mynode.sql.schema.defining import for_storing
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.views import checked, with_options
 from mynode.sql.syntax import ast
+lazy from mynode.sql.partitions import api as partitions
 
 
 def as_alter_relation(statement: ast.AlterTable, tables: TableNames) -> ast.AlterRelation | None:

@@ -40,9 +40,7 @@ from mynode.relation.schema import (
     Table,
 )
 from mynode.sql import plan
-from mynode.sql.binding import late
 from mynode.sql.binding.bound_trees import own_columns
-from mynode.sql.binding.late import partitions, ranges
 from mynode.sql.binding.names import TableNames, find_column, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
@@ -80,6 +78,9 @@ from mynode.sql.schema.sequences import (
 )
 from mynode.sql.schema.tables import define_check, define_column, key_ordinals
 from mynode.sql.syntax import ast
+lazy from mynode.sql import cascade as dependents
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.ranges import api as ranges
 
 _OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
 
@@ -475,7 +476,7 @@ class _Alteration:
         changed = with_type(column, action, self._ids)
         if dependents_on({use := Use(self._table.oid, column.slot)}, self._tables.catalog):
             keeps_type = changed.type.oid == column.type.oid
-            late.cascade.refuse_type_change(use, column.name, self._tables.catalog, keeps_type=keeps_type)
+            dependents.refuse_type_change(use, column.name, self._tables.catalog, keeps_type=keeps_type)
         self._change_column(ordinal, changed)
         if whole_of(changed.type, changed.domain).identity != whole_of(column.type, column.domain).identity:
             self._table = with_own_definitions(self._table, ordinal, self._tables.catalog)

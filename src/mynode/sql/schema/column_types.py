@@ -17,7 +17,6 @@ from mynode.relation.definitions import OWN, Definition, Use, uses_in, with_defi
 from mynode.relation.schema import Check, Column, Identity, Index, Sequence, Table
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.coercion import coerce
-from mynode.sql.binding.late import definitions, routines
 from mynode.sql.binding.names import domain_named, resolve_column_type
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
@@ -41,6 +40,8 @@ from mynode.values.types import (
     collated,
     holds_the_same,
 )
+lazy from mynode.sql.planning import definitions
+lazy from mynode.sql.routines import api as routines
 
 _MICROSECONDS: Final = (6,)
 

@@ -26,7 +26,6 @@ from mynode.relation.routines import Routine
 from mynode.relation.schema import FIRST_OID, Column, Sequence, Table, View
 from mynode.sql.binding.bound_trees import Entries, Link, Open, Spelled, SpelledRow, binding, encoded, loaded
 from mynode.sql.binding.column_names import implied_name
-from mynode.sql.binding.late import collations, text_search
 from mynode.sql.binding.names import current_catalog, domain_named, resolve_type
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.older_rules import by_older_rules
@@ -54,6 +53,8 @@ from mynode.values.types import (
     is_user_defined,
     uncollated,
 )
+lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.text_search import api as text_search
 
 _READ_BY_SETTINGS: Final = (Category.TIME, Category.INTERVAL)
 _OPERATORS: Final = (ast.Unary, ast.Binary, ast.Like, ast.ArrayComparison, ast.QuantifiedComparison)

@@ -32,7 +32,6 @@ from mynode.sql.binding import bound_trees
 from mynode.sql.binding.coercion import as_column
 from mynode.sql.binding.collating import check_decided, in_order
 from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
-from mynode.sql.binding.late import extensions, ranges, routines
 from mynode.sql.binding.names import TableNames, current_catalog, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import converts_times, is_immutable
@@ -43,6 +42,9 @@ from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.syntax import ast
 from mynode.values.types import is_stored
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.ranges import api as ranges
+lazy from mynode.sql.routines import api as routines
 
 _INDEX: Final = "idx"
 _CONSTRAINT: Final = "key"

@@ -12,7 +12,6 @@ from mynode.base.invariant import unreachable
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
 from mynode.sql.binding.index_expressions import column_names
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.late import current_additions
@@ -20,6 +19,7 @@ from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import copied_expression, for_table
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
+lazy from mynode.sql.collations import api as collations
 
 
 def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTable:

@@ -18,12 +18,12 @@ from mynode.relation.names import relation_key
 from mynode.relation.roles import CREATE, OWNERSHIP
 from mynode.relation.schema import NO_ID, Schema
 from mynode.sql import plan
-from mynode.sql.binding.late import cascade
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, shown
 from mynode.sql.binding.privileges import current_role, is_member, role_named
 from mynode.sql.schema.moving import moved
 from mynode.sql.schema.sequences import without_defaults
 from mynode.sql.syntax import ast
+lazy from mynode.sql import cascade
 
 _RESERVED: Final = "pg_"
 """The name prefix of PostgreSQL's system schemas."""

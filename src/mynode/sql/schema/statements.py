@@ -17,15 +17,6 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import ForeignKey, Table
 from mynode.sql import plan
-from mynode.sql.binding.late import (
-    extensions,
-    large_objects,
-    materialized,
-    older_definitions,
-    partitions,
-    policies,
-    routines,
-)
 from mynode.sql.binding.names import TableNames, shown
 from mynode.sql.binding.open_types import with_types
 from mynode.sql.binding.parameters import ParameterTypes
@@ -55,6 +46,13 @@ from mynode.sql.schema import (
 )
 from mynode.sql.schema import tables as new_tables
 from mynode.sql.syntax import ast
+lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.large_objects import api as large_objects
+lazy from mynode.sql.materialized import api as materialized
+lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.routines import api as routines
+lazy from mynode.upgrade import definitions as older_definitions
 
 
 class Planner:

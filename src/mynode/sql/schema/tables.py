@@ -21,7 +21,6 @@ from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, n
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.collating import stored_type
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolve_column_type
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
@@ -31,6 +30,7 @@ from mynode.sql.schema.constraint_names import default_name, default_names
 from mynode.sql.schema.defining import for_storing, with_stored_default
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, SqlType, is_stored
+lazy from mynode.sql.collations import api as collations
 
 _SERIAL: Final = {
     **dict.fromkeys(("smallserial", "serial2"), SMALLINT),

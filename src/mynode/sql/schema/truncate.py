@@ -7,11 +7,11 @@ from mynode.relation.names import RelationKey
 from mynode.relation.roles import TRUNCATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
-from mynode.sql.binding.late import partitions
 from mynode.sql.binding.names import TableNames
 from mynode.sql.plan.result import Notice
 from mynode.sql.planning.references import referring
 from mynode.sql.syntax import ast
+lazy from mynode.sql.partitions import api as partitions
 
 
 def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:

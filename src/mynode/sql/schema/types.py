@@ -31,7 +31,6 @@ from mynode.relation.schema import Check, Column, Schema, Table, UserType, View
 from mynode.sql import plan
 from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.domains import domain_scope
-from mynode.sql.binding.late import cascade
 from mynode.sql.binding.names import TableNames, domain_named, resolve_column_type, user_type_with_schema
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_default, domain_rules
@@ -52,6 +51,7 @@ from mynode.values.types import (
     multirange_of,
     range_type,
 )
+lazy from mynode.sql import cascade
 
 _DEEPEST_DOMAIN: Final = 16
 _LONGEST_LABEL_BYTES: Final = 63

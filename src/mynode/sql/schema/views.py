@@ -20,7 +20,6 @@ from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import Table, View, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.collating import stored_type
-from mynode.sql.binding.late import writable_views
 from mynode.sql.binding.names import TableNames, domain_of
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
@@ -31,6 +30,7 @@ from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.schema.defining import defined
 from mynode.sql.syntax import ast
 from mynode.values.types import RECORD, is_collatable, uncollated
+lazy from mynode.sql.writable_views import api as writable_views
 
 
 def create_view(statement: ast.CreateView, tables: TableNames) -> plan.CreateView:

@@ -1,4 +1,4 @@
-"""Full-text search. A node imports this package when a statement first needs it (`binding.late`, `functions.late`).
+"""Full-text search.
 
     to_tsvector    text ─► parser ─► tokens ─► dictionaries ─► lexemes with positions       documents
     to_tsquery     the same for each operand                                                queries

@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.text_search.objects import cast_function as cast_function
 from mynode.sql.text_search.objects import full_name as full_name

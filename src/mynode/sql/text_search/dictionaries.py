@@ -11,10 +11,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from functools import cache, lru_cache
+from importlib import import_module
 from importlib.resources import files
 from typing import Final, TypeAlias
 
-from mynode.base.process.imports import LateModule, late_import
+from mynode.base.process.installation import loading
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.extensions import Dictionary
 from mynode.sql.text_search.accents import without_accents
@@ -49,14 +50,15 @@ def _stop_words(language: str) -> frozenset[str]:
         raise InvalidParameterValueError(
             f'there is no list of stop words "{language}"', hint=f"Use one of {', '.join(WITH_STOP_WORDS)}."
         )
-    with late_import("stop words"):
+    with loading("stop words"):
         return frozenset(files(__package__).joinpath(f"stop_words/{language}.txt").read_text("utf-8").split())
 
 
 @cache
 def _stemmer(language: str) -> Callable[[str], str]:
     """The library's own entry point would prefer another library, of any version, if that is installed."""
-    module = LateModule(f"snowballstemmer.{language}_stemmer", "stemming")
+    with loading("stemmers"):
+        module = import_module(f"snowballstemmer.{language}_stemmer")
     stem: Callable[[str], str] = getattr(module, f"{language.title()}Stemmer")().stemWord
     return stem
 

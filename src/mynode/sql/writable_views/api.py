@@ -1,4 +1,4 @@
-"""Everything that the engine uses of this package, through `binding.late`."""
+"""Everything that the engine uses of this package."""
 
 from mynode.sql.writable_views.levels import check_option_allowed as check_option_allowed
 from mynode.sql.writable_views.levels import possible_events as possible_events

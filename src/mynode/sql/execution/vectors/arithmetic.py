@@ -147,4 +147,7 @@ OF_TWO: Final[dict[str, Callable[[Numbers, Numbers], Numbers | None]]] = {
     "%": _remainder,
     "mod": _remainder,
 }
-OF_ONE: Final = {"-": partial(_of_one, operator.neg), "abs": partial(_of_one, abs)}
+OF_ONE: Final[dict[str, Callable[[Numbers], Numbers | None]]] = {
+    "-": partial(_of_one, operator.neg),
+    "abs": partial(_of_one, abs),
+}

@@ -24,8 +24,8 @@ _EXACT_PLACES: Final = 12
 _LEAST_EXPONENT: Final = -14
 _DECADES: Final = np.array([float(f"1e{exponent}") for exponent in range(_LEAST_EXPONENT, 16)])
 
-OF_TWO: Final = {"+": np.add, "-": np.subtract, "*": np.multiply, "/": np.divide}
-OF_ONE: Final = {
+OF_TWO: Final[dict[str, np.ufunc]] = {"+": np.add, "-": np.subtract, "*": np.multiply, "/": np.divide}
+OF_ONE: Final[dict[str, np.ufunc]] = {
     "-": np.negative,
     "abs": np.abs,
     "sqrt": np.sqrt,

@@ -7,7 +7,6 @@ from collections.abc import Sequence
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedError
 from mynode.relation.routines import Routine
-from mynode.sql.binding.late import collations
 from mynode.sql.binding.names import use_types
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_path_changes import assigning
@@ -32,6 +31,7 @@ from mynode.values.types import (
     collated,
     is_collatable,
 )
+lazy from mynode.sql.collations import api as collations
 
 AS_BOOLEAN = DataType(BOOLEAN)
 AS_INTEGER = DataType(INTEGER)
