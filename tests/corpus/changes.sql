@@ -109,3 +109,15 @@ SELECT o.id FROM orders o JOIN customers c ON c.id = o.customer_id WHERE born > 
 SELECT id FROM orders WHERE is_rushed ORDER BY placed LIMIT 3 FOR UPDATE;
 -- answer: 3 rows, 9d0efd8f
 -- budget: 41000
+
+-- INSERT of one row
+INSERT INTO messages VALUES ($1, 1, 2, 3, 4) RETURNING id;
+-- parameters: [0]
+-- answer: 1 rows, 91d6039a
+-- budget: 140
+
+-- DELETE by key
+DELETE FROM messages WHERE id = $1 RETURNING at;
+-- parameters: [7]
+-- answer: 1 rows, 24a6ade6
+-- budget: 140

@@ -353,3 +353,35 @@ SELECT sum(value) FROM events WHERE at < $1::int;
 -- parameters: [200]
 -- answer: 1 rows, 1e8cb32f
 -- budget: 2500
+
+-- no condition
+SELECT * FROM orders;
+-- answer: 12000 rows, 7abccab2
+-- budget: 24000
+
+-- arithmetic without an index
+SELECT id FROM orders WHERE total * 2 > $1 AND id % 2 = 0;
+-- parameters: [900]
+-- answer: 3283 rows, 83832d16
+-- budget: 24000
+
+-- rare text without an index
+SELECT id FROM reviews WHERE body = 'review 77';
+-- answer: 1 rows, 80b9f8f4
+-- budget: 8100
+
+-- gap between the columns of a short range
+SELECT id FROM jobs WHERE urgency = 'high' AND due < 200 AND kind = 7;
+-- answer: 0 rows, e3b0c442
+-- budget: 280
+
+-- second column of an index
+SELECT id FROM jobs WHERE due = 77;
+-- answer: 1 rows, 24a6ade6
+-- budget: 880
+
+-- time behind a security barrier
+SELECT id FROM live_orders WHERE placed < timestamp '2020-01-01' + $1::int * interval '1 day';
+-- parameters: [1]
+-- answer: 22 rows, 1321fff6
+-- budget: 220

@@ -134,3 +134,13 @@ SELECT shop, status, is_rushed, sum(total) FROM orders GROUP BY CUBE (shop, stat
 SELECT shop, count(*) FROM orders WHERE false GROUP BY shop;
 -- answer: 0 rows, e3b0c442
 -- budget: 130
+
+-- count
+SELECT count(*) FROM orders;
+-- answer: 1 rows, 82412fd8
+-- budget: 24000
+
+-- extremes of a view
+SELECT min(id), max(placed) FROM live_orders;
+-- answer: 1 rows, 5e278277
+-- budget: 24000

@@ -377,3 +377,28 @@ SELECT value FROM events WHERE device = 1 ORDER BY at DESC LIMIT 3;
 SELECT value FROM events ORDER BY device, at LIMIT 3;
 -- answer: 3 rows, d111cc26
 -- budget: 250
+
+-- all rows without an index
+SELECT id FROM orders ORDER BY total DESC, id;
+-- answer: 12000 rows, bebcf11a
+-- budget: 24000
+
+-- all rows by an index
+SELECT total FROM orders ORDER BY placed;
+-- answer: 12000 rows, 8bfc3422
+-- budget: 48000
+
+-- with NULLs first
+SELECT coupon FROM orders WHERE coupon > 3 ORDER BY coupon NULLS FIRST LIMIT 10;
+-- answer: 10 rows, edd1499e
+-- budget: 170
+
+-- of arrays in their order
+SELECT b.id FROM baskets b CROSS JOIN unnest(product_ids) w JOIN products p ON p.id = w ORDER BY b.id DESC LIMIT 5;
+-- answer: 5 rows, 8e7ac9ca
+-- budget: 220
+
+-- of a series for each row
+SELECT id FROM orders, generate_series(1, shop) n ORDER BY id DESC LIMIT 5;
+-- answer: 5 rows, 59a5b3b5
+-- budget: 190
