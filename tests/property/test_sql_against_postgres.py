@@ -7,7 +7,7 @@ import shutil
 import pytest
 
 from mynode.sql.execution.vectors import choice, scan
-from mynode.sql.optimizer import fetch_late, group_twice, total_apart
+from mynode.sql.optimizer import fetch_late
 from mynode.sql.plan import queries
 from mynode.values.types import Row
 from tests.support.examples import IS_SOAK
@@ -42,8 +42,6 @@ def test_queries_on_large_tables_answer_as_in_postgresql(monkeypatch: pytest.Mon
         (choice, "LARGE_ROWS"),
         (queries, "UNKNOWN_ROWS"),
         (fetch_late, "_LEAST_ROWS"),
-        (group_twice, "_LEAST_ROWS"),
-        (total_apart, "_LEAST_ROWS"),
         (scan, "_DECODED_ROWS"),
     ):
         monkeypatch.setattr(module, name, getattr(module, name) // divisor)

@@ -45,10 +45,11 @@ from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants, with_queries
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.bets import can_restart
-from mynode.sql.optimizer.optimizer import optimize, with_computed_paths, with_given_values
+from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
+from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
-from mynode.sql.optimizer.rewriting import Rule, change_top
-from mynode.sql.optimizer.usable_paths import depends_on_literals
+from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
+from mynode.sql.optimizer.usable_paths import depends_on_literals, note_computed_paths
 from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
@@ -171,7 +172,9 @@ def plan_statement(
         # `set_config` can change the role or the search path with which a body must be bound.
         if any(routine.language == "sql" for routine, _ in calls) and "set_config" not in parsed.text.lower():
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
-        bound = with_given_values(with_computed_paths(bound))
+        bound = rewrite_plan(bound, note_computed_paths)  # It binds the expressions of indexes.
+        if parameters.count and without_rule is not pull_up_projections:
+            bound = change_top(bound, pull_up_projections)  # The variants must see the parameters in the conditions.
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         calls_writers = any(routine.volatility == "v" and routine.id not in gone for routine, _ in calls)
         knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound, calls_writers=calls_writers)

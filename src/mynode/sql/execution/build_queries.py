@@ -102,9 +102,9 @@ from mynode.sql.execution.vectors.choice import (
     with_values_below,
 )
 from mynode.sql.optimizer.bets import knowledge_in
-from mynode.sql.optimizer.condition_order import early_parts
 from mynode.sql.optimizer.costs import left_goes_first
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.condition_order import early_parts
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,

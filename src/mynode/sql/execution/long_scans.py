@@ -34,7 +34,7 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.scan import Begun, Given, Relief
 from mynode.sql.execution.vectors.sizes import BULKY_BYTES, object_bytes
-from mynode.sql.optimizer.condition_order import early_parts
+from mynode.sql.optimizer.normalize.condition_order import early_parts
 from mynode.sql.plan.expressions import Expression, columns_in, conjunction
 from mynode.values.sizes import estimated_bytes
 lazy from mynode.sql.execution.vectors import build as vectors

@@ -20,17 +20,19 @@ _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 class Failure(Enum):
     """For which arguments a function raises an error. `plan.effects` derives from it what the optimizer may do.
 
-    | member     | fails                                                        | for example         |
-    |------------|--------------------------------------------------------------|---------------------|
-    | NEVER      | for none, and so is leakproof                                | `a < b`, `now()`    |
-    | AT_LIMITS  | only if a value is too large for the implementation          | `price * 0.9`       |
-    | BY_PATTERN | only if the LIKE pattern after the first argument is invalid | `name LIKE pattern` |
-    | ANY        | for any, as far as the optimizer knows                       | `a / b`, `a + 1`    |
+    | member          | fails                                                   | for example         |
+    |-----------------|---------------------------------------------------------|---------------------|
+    | NEVER           | for none, and so is leakproof                           | `a < b`, `now()`    |
+    | AT_LIMITS       | only if a value is too large for the implementation     | `price * 0.9`       |
+    | BY_PATTERN      | also if the pattern after the first argument is invalid | `name ~ pattern`    |
+    | BY_LIKE_PATTERN | likewise, but a constant pattern is easy to check       | `name LIKE pattern` |
+    | ANY             | for any, as far as the optimizer knows                  | `a / b`, `a + 1`    |
     """
 
     NEVER = auto()
     AT_LIMITS = auto()
     BY_PATTERN = auto()
+    BY_LIKE_PATTERN = auto()
     ANY = auto()
 
 

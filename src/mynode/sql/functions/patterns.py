@@ -248,11 +248,11 @@ def _operator(symbol: str) -> Function:
     def run(text: str, pattern: str) -> bool:
         return test(text, pattern, "\\") != is_negated
 
-    return Function(symbol, (TEXT, TEXT), BOOLEAN, run, is_operator=True, failure=Failure.BY_PATTERN)
+    return Function(symbol, (TEXT, TEXT), BOOLEAN, run, is_operator=True, failure=Failure.BY_LIKE_PATTERN)
 
 
 PATTERNS: Final = (
     *map(_operator, ("~~", "~~*", "!~~", "!~~*")),
-    Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like, failure=Failure.BY_PATTERN),
-    Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike, failure=Failure.BY_PATTERN),
+    Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like, failure=Failure.BY_LIKE_PATTERN),
+    Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike, failure=Failure.BY_LIKE_PATTERN),
 )

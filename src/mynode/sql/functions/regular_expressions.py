@@ -4,14 +4,14 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import lru_cache
+from functools import lru_cache, partial
 from itertools import islice
 from operator import add
 from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, ProgramLimitExceededError
-from mynode.sql.functions.function import Function
+from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.series import returning
 from mynode.sql.functions.standard_patterns import standard_parts
 from mynode.values.portions import find, joined
@@ -226,14 +226,15 @@ def _replacement_pieces(replacement: str) -> tuple[str | int, ...]:
     return (*pieces, replacement[done:])
 
 
+_OPERATOR: Final = partial(Function, is_operator=True, failure=Failure.BY_PATTERN)
 _TEXTS: Final = (TEXT, TEXT)
 _ARRAY: Final = array_of(TEXT) or TEXT
 
 FUNCTIONS: Final = (
-    Function("~", _TEXTS, BOOLEAN, matches, is_operator=True),
-    Function("~*", _TEXTS, BOOLEAN, matches_any_case, is_operator=True),
-    Function("!~", _TEXTS, BOOLEAN, lambda text, pattern: not matches(text, pattern), is_operator=True),
-    Function("!~*", _TEXTS, BOOLEAN, lambda text, pattern: not matches_any_case(text, pattern), is_operator=True),
+    _OPERATOR("~", _TEXTS, BOOLEAN, matches),
+    _OPERATOR("~*", _TEXTS, BOOLEAN, matches_any_case),
+    _OPERATOR("!~", _TEXTS, BOOLEAN, lambda text, pattern: not matches(text, pattern)),
+    _OPERATOR("!~*", _TEXTS, BOOLEAN, lambda text, pattern: not matches_any_case(text, pattern)),
     *(Function("similar_to_escape", (TEXT,) * count, TEXT, _similar_to_escape) for count in (1, 2)),
     Function("similar to", (TEXT, TEXT, TEXT), BOOLEAN, similar),
     Function("substring", _TEXTS, TEXT, _first_part, nullable=True),

@@ -29,13 +29,14 @@ from mynode.sql.optimizer.bets import bet_on_few, is_hedged
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, cost_of_lookup, routine_calls, seeks
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
-from mynode.sql.optimizer.implied_conditions import compared, is_widening
-from mynode.sql.optimizer.join_arrays import by_elements
-from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.optimizer.normalize.implied_conditions import compared
+from mynode.sql.optimizer.normalize.join_arrays import by_elements
+from mynode.sql.optimizer.normalize.or_to_in import with_in_lists
 from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.optimizer.unite_indexes import unite_indexes
 from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.optimizer.use_inverted_index import use_inverted_index
+from mynode.sql.plan.effects import is_widening
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,

@@ -27,8 +27,8 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison, comparison
 from mynode.sql.optimizer.estimate import table_rows
-from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.optimizer.normalize.fold_constants import folded
+from mynode.sql.plan.effects import is_widening
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_built_in, is_fixed, only_if
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp

@@ -17,11 +17,11 @@ from typing import Final
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_single_rows, has_statistics, keys_in
-from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
 from mynode.sql.plan import explain
+from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, conjuncts, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import below_filter, expressions, inputs, nodes, outer_columns
@@ -272,7 +272,7 @@ def left_goes_first(node: plan.Join) -> bool:
     if node.kind is plan.JoinKind.SEMI and estimated_rows(node.left) < estimated_rows(node.right):
         return True
     is_cheap = (cost := cost_of(node.right)) > _COSTLY_SIDE and _FAR_MORE * cost_of(node.left) < cost
-    return is_cheap and all(is_plain(value) for each in nodes(node.left) for value in expressions(each))
+    return is_cheap and all(is_safe(value) for each in nodes(node.left) for value in expressions(each))
 
 
 def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:

@@ -22,9 +22,9 @@ from typing import Final, assert_never
 from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated
-from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.implied_conditions import implied
 from mynode.sql.optimizer.memo import memoized
+from mynode.sql.optimizer.normalize.fold_constants import folded
+from mynode.sql.optimizer.normalize.implied_conditions import implied
 from mynode.sql.optimizer.selectivity import (
     FILTERED,
     RANGE,

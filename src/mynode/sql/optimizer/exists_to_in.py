@@ -23,7 +23,7 @@ from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row
 from mynode.sql.optimizer.join_subqueries import only_existence
-from mynode.sql.optimizer.push_down_filters import push_down_filters
+from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
 from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index
@@ -74,7 +74,7 @@ def _as_set(node: plan.QueryNode, share: float) -> plan.Apply | None:
     if (runs := min(estimated, max(_MOST_RUNS, share * estimated))) <= 1:
         return None
     operand, value = sides
-    known = push_down_filters(plan.Filter(rows, Not(IsNull(value)))) if is_nullable(value) else rows
+    known = push_down_filters.rewrite(plan.Filter(rows, Not(IsNull(value)))) if is_nullable(value) else rows
     values = plan.Project(known, (value,), (column_for(value),))
     if _cost(values) > runs * _cost(plan.Limit(source, Constant(1, BIGINT), None)):
         return None

@@ -18,12 +18,12 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import has_statistics
-from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row
 from mynode.sql.optimizer.join_graph import JoinGraph
 from mynode.sql.optimizer.order_joins import MOST_EXACT, collect_inner_joins, is_inner
 from mynode.sql.optimizer.rewriting import change_inputs, with_first_input
 from mynode.sql.optimizer.single_rows import is_unique
+from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import Constant, PlanColumn, columns_of
 from mynode.sql.plan.parts import calls_volatile, expressions, inputs, nodes, outer_columns, table_scans
 
@@ -57,10 +57,10 @@ def _with_early_tests(node: plan.QueryNode) -> plan.QueryNode:
 def _test_at(node: plan.QueryNode) -> tuple[list[plan.QueryNode], plan.QueryNode]:
     """The nodes of a test that cannot fail, from the top down, and its input."""
     if isinstance(node, plan.Join) and node.kind in plan.ONE_SIDED:
-        is_safe = all(map(is_plain, expressions(node))) and _cannot_fail(node.right)
-        return [node] if is_safe else [], node.left
+        is_harmless = all(map(is_safe, expressions(node))) and _cannot_fail(node.right)
+        return [node] if is_harmless else [], node.left
     steps: list[plan.QueryNode] = []
-    if isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply) and is_plain(node.condition):
+    if isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply) and is_safe(node.condition):
         steps, node = [node], node.input
         while isinstance(node, plan.Apply) and _is_safe(node):
             steps, node = [*steps, node], node.input
@@ -69,7 +69,7 @@ def _test_at(node: plan.QueryNode) -> tuple[list[plan.QueryNode], plan.QueryNode
 
 def _is_safe(node: plan.Apply) -> bool:
     may_have_too_many = isinstance(node.question, (plan.OnlyValue, plan.OnlyRow)) and not is_unique(node.subquery)
-    return not may_have_too_many and all(map(is_plain, expressions(node))) and _cannot_fail(node.subquery)
+    return not may_have_too_many and all(map(is_safe, expressions(node))) and _cannot_fail(node.subquery)
 
 
 def _cannot_fail(query: plan.QueryNode) -> bool:

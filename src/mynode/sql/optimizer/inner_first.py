@@ -21,9 +21,9 @@ from dataclasses import replace
 from typing import Final, TypeGuard
 
 from mynode.sql import plan
-from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.rewriting import replaced
 from mynode.sql.optimizer.single_rows import adds_no_rows, has_one_row
+from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, columns_in, columns_of, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions, nodes, outer_columns
 
@@ -57,8 +57,8 @@ def _before_subqueries(node: plan.Join) -> plan.QueryNode | None:
         case plan.LookupJoin() if used.isdisjoint(left.right.columns):
             keeps_each_row = left.kind is plan.JoinKind.LEFT or has_one_row(left.right)
             computed = (each for part in (node, *nodes(node.right)) for each in expressions(part))
-            is_safe = keeps_each_row or all(map(is_plain, computed))  # The join will see the rejected rows, too.
-            if is_safe and not calls_volatile(left.right) and adds_no_rows(node):
+            is_harmless = keeps_each_row or all(map(is_safe, computed))  # The join will see the rejected rows, too.
+            if is_harmless and not calls_volatile(left.right) and adds_no_rows(node):
                 return replace(left, left=inner_first(replace(node, left=left.left)))
         case plan.Apply() if left.column not in used and outer_columns(left.subquery):
             if not calls_volatile(left) and adds_no_rows(node):

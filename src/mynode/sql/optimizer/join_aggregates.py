@@ -25,20 +25,18 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.attempts import RAISE_ERROR, attempts, is_attempt
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.registry import resolve_aggregate
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.bets import SHARE_ON_VECTORS, bet_on_runs, has_stake, is_hedged
 from mynode.sql.optimizer.choose_joins import FEW_LOOKUPS
-from mynode.sql.optimizer.condition_order import is_safe_test
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
-from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.reduce_groups import reduce_groups
 from mynode.sql.optimizer.rewriting import (
     change_inputs,
+    column_for,
     merged_projections,
     new_column,
     replaced,
@@ -48,6 +46,7 @@ from mynode.sql.optimizer.rewriting import (
 from mynode.sql.optimizer.single_rows import has_one_row
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.use_index import use_index, without_index
+from mynode.sql.plan.effects import can_fail_for_some_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -67,7 +66,7 @@ from mynode.sql.plan.expressions import (
     only_if,
 )
 from mynode.sql.plan.parts import below_filter, calls_volatile, expressions, nodes, outer_columns, table_scans
-from mynode.values.types import INTEGER, NUMERIC, Category
+from mynode.values.types import INTEGER, Category
 
 _CHEAPER: Final = 0.9
 """A join that looks up each group costs nearly the same as the sub-query, but later rules can do less with it."""
@@ -203,10 +202,10 @@ def _risky_calls(value: Expression) -> list[Call]:
 
 
 def _cannot_fail(call: Call) -> bool:
-    function = call.function
-    is_exact = function.name in ("+", "-", "*") and call.type.base is NUMERIC
-    return function.routine is None and (
-        function.name in COMPARISONS or is_exact or is_widening(call) or is_safe_test(call) or is_steady(call)
+    return not can_fail_for_some_rows(
+        Call(
+            call.function, tuple(each if is_steady(each) else ColumnValue(column_for(each)) for each in call.arguments)
+        )
     )
 
 

@@ -27,7 +27,6 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.bets import bet, bet_on_lookups, is_hedged, rows_worth
 from mynode.sql.optimizer.comparisons import equated
-from mynode.sql.optimizer.compute_late import compute_last
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows, wanted_rows
 from mynode.sql.optimizer.estimate import estimated_rows, tied_rows
 from mynode.sql.optimizer.order_joins import collect_inner_joins
@@ -176,7 +175,7 @@ def _in_order(
     """The joined rows in the order of the keys, if so many of them cost less than the `usual` plan."""
     if not first_inputs(joins) or (part := UNEVEN * wanted / max(1, estimated_rows(joins))) >= 1:
         return None
-    joined = streamed(compute_last(joins, wanted) if is_hedged(joins) else joins, keys, part / UNEVEN)
+    joined = streamed(joins, keys, part / UNEVEN)
     if joined is None or cost_of(joined) * part >= (usual_cost := final_cost(usual)):
         return None
     if locks_to_choose(joins):

@@ -33,8 +33,8 @@ from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.comparisons import equated, equated_sides
-from mynode.sql.optimizer.implied_conditions import is_plain
 from mynode.sql.optimizer.rewriting import merged_projections
+from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -147,7 +147,7 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
         if isinstance(source, plan.Project):
             values, source = tuple(as_inner(value, outer) for value in source.values), source.input
         equalities = _equalities(node.question, values, negated=negated)
-        if equalities is None or (is_correlated and not all(map(is_plain, values))):
+        if equalities is None or (is_correlated and not all(map(is_safe, values))):
             return None  # A join computes the values for all rows, and an unrelated one could fail.
         tests = equalities
     elif not is_correlated or not isinstance(node.question, plan.AnyRow):

@@ -20,12 +20,12 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.optimizer.barriers import guards_among
 from mynode.sql.optimizer.bets import bet, rows_worth
 from mynode.sql.optimizer.converted_bounds import MOST_LABELS
 from mynode.sql.optimizer.costs import UNEVEN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.barriers import guards_among
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.usable_paths import usable_paths
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.plan.expressions import (

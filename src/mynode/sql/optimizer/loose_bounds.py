@@ -20,7 +20,7 @@ from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, Comparison, comparisons
 from mynode.sql.optimizer.estimate import has_statistics
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import (

@@ -16,10 +16,10 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
-from mynode.sql.optimizer.barriers import admitted
 from mynode.sql.optimizer.costs import RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.outer_to_inner import never_true
+from mynode.sql.optimizer.normalize.barriers import admitted
+from mynode.sql.optimizer.normalize.outer_to_inner import never_true
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Constant,

@@ -1,256 +1,55 @@
-"""The optimizer: rewrites a plan by a list of rules, one after another. Each rule is a module of this package.
+"""The optimizer: from the logical plan of a statement to the plan that says how its tables are read and joined.
 
-A rule takes one query node and returns a better one with the same rows, or the same node. Its module shows the SQL, or
-the plan as EXPLAIN prints it, before and after. Rules that weigh alternatives use `costs`, which uses `estimate`.
+| stage         | package        | decides                                                        |
+|---------------|----------------|----------------------------------------------------------------|
+| normalize     | `normalize`    | what is better in any case, such as testing a condition early  |
+| unnest        | `unnest`       | how sub-queries become joins                                   |
+| choose paths  | `paths`        | indexes, orders and joins, by their estimated costs            |
+| physical plan | `sql.physical` | rows or vectors; it takes the result of `optimize`             |
 """
 
 from __future__ import annotations
 
-from itertools import islice
-from typing import Final, TypeGuard
+from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer import with_queries
+from mynode.sql.optimizer import node_rules, with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
-from mynode.sql.optimizer.barriers import with_guards
-from mynode.sql.optimizer.choose_joins import choose_joins
-from mynode.sql.optimizer.drop_empty import drop_empty
-from mynode.sql.optimizer.fold_constants import fold_constants
-from mynode.sql.optimizer.init_plans import init_plans
-from mynode.sql.optimizer.join_arrays import join_arrays
-from mynode.sql.optimizer.join_subqueries import join_subqueries
-from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
-from mynode.sql.optimizer.late import late_rule
 from mynode.sql.optimizer.memo import memo
-from mynode.sql.optimizer.or_to_in import or_to_in
-from mynode.sql.optimizer.order_joins import order_joins
-from mynode.sql.optimizer.outer_to_inner import outer_to_inner
-from mynode.sql.optimizer.prune_columns import prune_columns
-from mynode.sql.optimizer.push_down_filters import push_down_filters
-from mynode.sql.optimizer.push_down_limits import push_down_limits
-from mynode.sql.optimizer.push_down_sorts import push_down_sorts
-from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan, rewrite_query
-from mynode.sql.optimizer.semi_to_inner import semi_to_inner
+from mynode.sql.optimizer.narrow_rows import narrow_rows
+from mynode.sql.optimizer.normalize.barriers import with_guards
+from mynode.sql.optimizer.normalize.prune_columns import prune_columns
+from mynode.sql.optimizer.normalize.rules import RULES, normalize
+from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_query
 from mynode.sql.optimizer.share_results import share_results
-from mynode.sql.optimizer.single_rows import has_one_row
-from mynode.sql.optimizer.skip_duplicates import skip_duplicates
-from mynode.sql.optimizer.skip_index import skip_index
-from mynode.sql.optimizer.sort_by_index import sort_by_index
-from mynode.sql.optimizer.top_n import top_n
-from mynode.sql.optimizer.unite_indexes import unite_indexes
-from mynode.sql.optimizer.usable_paths import note_computed_paths
-from mynode.sql.optimizer.use_index import use_index
-from mynode.sql.optimizer.use_inverted_index import use_inverted_index
-from mynode.sql.plan.expressions import children
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import below_filter, inputs, nodes, nodes_read_whole
-lazy from mynode.sql.optimizer import given_values, sort_after_all
+
+ALL_RULES: Final = (*RULES, *node_rules.UNNEST, *node_rules.PATHS, keep_results)
+"""Tests leave out each of them in turn."""
 
 
-def _has_view_with_subqueries(top: plan.QueryNode) -> bool:
-    views = (each for each in nodes(top) if isinstance(each, plan.Project) and each is not top)
-    return any(isinstance(below, plan.Apply) for view in views for below in islice(nodes(view), _NEAR_NODES))
-
-
-def _asks_for_groups(node: plan.QueryNode) -> bool:
-    """Whether it is a sub-query with aggregates and further clauses."""
-    if not isinstance(node, plan.Apply):
-        return False
-    below = node.subquery
-    while isinstance(below, (plan.Project, plan.Filter, plan.Sort, plan.Limit, plan.Distinct)):
-        below = below.input
-    return isinstance(below, plan.Aggregation) and not has_one_row(node.subquery)
-
-
-def _tests_subquery(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Filter) and isinstance(node.input, plan.Apply)
-
-
-def _groups_tested_joins(node: plan.QueryNode) -> bool:
-    below = node.input if isinstance(node, (plan.Aggregation, plan.Distinct)) else None
-    while isinstance(below, (plan.Project, plan.Filter, plan.Apply, plan.Join)):
-        is_test = isinstance(below, plan.Apply) or (isinstance(below, plan.Join) and below.kind in plan.ONE_SIDED)
-        below = inputs(below)[0]
-        if is_test and isinstance(below, plan.Join):
-            return True
-    return False
-
-
-def _keeps_subqueries(node: plan.QueryNode) -> bool:
-    """Whether it is an aggregation of sub-queries, or a projection that may lie above a sort by guarded ones."""
-    if isinstance(node, plan.Project):
-        return not isinstance(node.input, plan.Scan) and any(column.deferred for column in node.input.columns)
-    return isinstance(node, plan.Aggregation) and isinstance(node.input, plan.Apply)
-
-
-def _is_at_subquery(node: plan.QueryNode) -> bool:
-    below = below_filter(node.input) if isinstance(node, plan.Aggregation) else node
-    return isinstance(below, plan.Apply) or (isinstance(below, plan.LookupJoin) and has_one_row(below.right))
-
-
-def _repeats_much(node: plan.QueryNode) -> bool:
-    parts = nodes(inputs(node)[1]) if isinstance(node, (plan.Apply, plan.LookupJoin)) else ()
-    return any(map(_reads_much, parts))
-
-
-def _reads_much(node: plan.QueryNode) -> bool:
-    match node:
-        case plan.Distinct() | plan.Aggregation(keys=(_, *_)) | plan.Scan(access=plan.KeyRange(prefix=())):
-            return True
-    return False
-
-
-def _joins_costly_rows(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Join) and (_is_costly(node.left) or _is_costly(node.right))
-
-
-def _rejects_computed_rows(node: plan.QueryNode) -> bool:
-    near = islice(nodes(node), _NEAR_NODES) if isinstance(node, (plan.Join, plan.Filter, plan.FirstOfEach)) else ()
-    return any(isinstance(each, plan.Project) and any(map(children, each.values)) for each in near)
-
-
-def _is_costly(node: plan.QueryNode) -> bool:
-    while isinstance(node, (plan.Project, plan.Filter)):
-        node = node.input
-    return isinstance(node, (plan.Aggregation, plan.Apply))
-
-
-def _is_page_of_subqueries(node: plan.QueryNode) -> bool:
-    if isinstance(node, plan.Apply) and isinstance(node.question, plan.AnyRow):
-        return any(isinstance(each, plan.Apply) for each in nodes(node.subquery))
-    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Apply) for each in nodes(node))
-
-
-def _is_page_of_joins(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Limit) and any(isinstance(each, (plan.Join, plan.LookupJoin)) for each in nodes(node))
-
-
-def _is_page_after_additions(node: plan.QueryNode) -> bool:
-    below = node.input.input if isinstance(node, plan.Limit) and isinstance(node.input, plan.Sort) else None
-    while isinstance(below, plan.Project):
-        below = below.input
-    is_left = isinstance(below, plan.Join) and below.kind is plan.JoinKind.LEFT
-    return is_left or isinstance(below, (plan.Apply, plan.LookupJoin))
-
-
-def _is_page_of_windows(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Limit) and any(isinstance(each, plan.Windowed) for each in nodes(node))
-
-
-def _has_extremes(node: plan.QueryNode) -> bool:
-    return isinstance(node, plan.Aggregation) and any(call.aggregate.name in ("min", "max") for call in node.aggregates)
-
-
-def _fetches_all(node: plan.QueryNode) -> TypeGuard[plan.Scan]:
-    if not isinstance(node, plan.Scan) or node.table_rows <= _CACHED_ROWS:
-        return False
-    return isinstance(node.access, plan.FullScan) and node.fetches and node.key is None
-
-
-_NEAR_NODES: Final = 40
-"""Looking further down from each join of a long chain would take quadratic time."""
-_CACHED_ROWS: Final = 100_000
-"""A smaller table soon has its rows in the cache, where an index finds them as fast as a sort would order them."""
-
-DROP_SUBQUERIES: Final = late_rule("drop_subqueries", _has_view_with_subqueries)
-
-FIRST_RULES: Final[tuple[Rule, ...]] = (
-    fold_constants,  # first: the other rules look for constants
-    or_to_in,
-    late_rule("one_group", _asks_for_groups),  # while WHERE is still right below the groups
-    join_subqueries,  # before push_down_filters moves the conditions away from their sub-queries
-)
-"""Then `init_plans` takes the sub-queries that no join has replaced."""
-
-RULES: Final[tuple[Rule, ...]] = (
-    outer_to_inner,
-    push_down_filters,
-    late_rule("push_down_subqueries", _tests_subquery),
-    join_arrays,  # where a filter is right above its table
-    drop_empty,
-    late_rule("inner_first", lambda node: isinstance(node, plan.Join)),  # once joins have their conditions
-    late_rule("filter_first", _groups_tested_joins),  # after inner_first, which gathers the inner joins
-    late_rule("limit_first", _is_page_of_joins),  # before the rules that look for the tables of a page
-    late_rule("total_apart", _is_page_of_windows),  # before the sort and the limit, which can then pass it
-    push_down_sorts,
-    push_down_limits,
-    late_rule("exists_to_in", _is_at_subquery),  # after filters and limits, which decide how often it would run
-    use_index,
-    unite_indexes,  # where no single index helps
-    use_inverted_index,  # after use_index, whose choice it can replace
-    late_rule("bet_on_page", _is_page_of_subqueries),
-    late_rule("read_once", _repeats_much),  # after use_index, whose look-ups it must beat
-    late_rule("join_aggregates", _is_at_subquery),  # after use_index: sub-queries that can use an index stay
-    late_rule("reduce_groups", _joins_costly_rows),  # after join_aggregates, whose groups it can reduce
-    late_rule("join_in_order", lambda node: isinstance(node, (plan.Limit, plan.TiedLimit, plan.Apply))),
-    late_rule("limit_with_ties", _is_page_after_additions),  # where no index has the order of the joins
-    semi_to_inner,  # before order_joins, which orders inner joins only
-    order_joins,  # after use_index, which shows how few rows an input has
-    late_rule("compute_late", _rejects_computed_rows),  # once the order of the joins shows which reject rows
-    choose_joins,
-    keep_filtered,  # where neither an index nor a join helps
-    top_n,
-    late_rule("min_max_by_index", _has_extremes),
-    late_rule("group_twice", lambda node: isinstance(node, plan.Aggregation) and node.more_keys),
-    skip_duplicates,
-    sort_by_index,  # after all rules that decide how tables are read and how many rows are needed
-    skip_index,  # after sort_by_index, which may need the index for its order
-    late_rule("top_n_ties", lambda node: isinstance(node, plan.TiedLimit)),  # once the first key of a sort is final
-    late_rule("flatten_laterals", lambda node: isinstance(node, (plan.Apply, plan.LookupJoin))),
-    late_rule("guard_subqueries", _keeps_subqueries),
-    keep_results,  # last: the other rules do not look into kept results
-)
-
-
-ALL_RULES: Final = (DROP_SUBQUERIES, *FIRST_RULES, init_plans, *RULES, prune_columns)
-"""The three single rules look at whole plans. Leaving out a rule changes no result, volatile calls aside."""
-
-
-def with_computed_paths(node: plan.Plan) -> plan.Plan:
-    """The plan as `optimize` needs it. This step binds the expressions of indexes, so it belongs to planning."""
-    return rewrite_plan(node, note_computed_paths)
-
-
-def with_given_values(node: plan.Plan) -> plan.Plan:
-    """See `given_values`. This step comes before the variants of a plan are chosen."""
-
-    def changed(top: plan.QueryNode) -> plan.QueryNode:
-        return given_values.given_values(top) if {plan.Join, plan.ValueRows} <= set(map(type, nodes(top))) else top
-
-    return change_top(node, changed)
-
-
-def optimize(node: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:
-    """The plan after all rules: each visits every node once, from the bottom up, or takes the whole plan.
+def optimize(statement: plan.Plan, knowledge: Knowledge, without: Rule | None = None) -> plan.Plan:
+    """The statement with each of its queries optimized.
 
     Args:
         knowledge: the row counts and statistics of the plan's tables.
         without: a rule to leave out, for tests.
     """
 
-    def wanted(*rules: Rule) -> list[Rule]:
-        return [rule for rule in rules if rule is not without]
-
-    def after_rules(top: plan.QueryNode) -> plan.QueryNode:
-        top = top if without is DROP_SUBQUERIES else DROP_SUBQUERIES(top)
-        top = rewrite_query(top, note_knowledge(knowledge), *wanted(*FIRST_RULES))
-        return rewrite_query(top if without is init_plans else init_plans(top), *wanted(*RULES), with_guards)
+    def stages(query: plan.QueryNode) -> plan.QueryNode:
+        query = normalize(query, without)
+        query = rewrite_query(query, note_knowledge(knowledge))
+        query = node_rules.unnest(query, without)
+        query = node_rules.choose_paths(query, knowledge, without)
+        return rewrite_query(query, *([] if without is keep_results else [keep_results]), with_guards)
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
-        kinds = set(map(type, nodes(top)))
-        if plan.Apply in kinds and kinds.isdisjoint((plan.Limit, plan.TiedLimit)):
-            knowledge.read_whole |= {each.column.id for each in nodes_read_whole(top) if isinstance(each, plan.Apply)}
-        if plan.Recursion in kinds:
-            knowledge.read_whole |= {each.last.id for each in nodes_read_whole(top) if isinstance(each, plan.Recursion)}
-        top = with_queries.in_parts(top, after_rules) if plan.With in kinds else after_rules(top)
-        top = top if without is prune_columns else prune_columns(top)
-        knowledge.can_restart = False  # The later tops run after writes.
-        scans = list(filter(_fetches_all, nodes(top)))
-        return sort_after_all.sort_after_all(top, scans) if scans else top
+        top = with_queries.in_parts(top, stages)
+        return node_rules.after_paths(top if without is prune_columns else narrow_rows(top), knowledge)
 
     can_restart = knowledge.can_restart
     with memo():
-        node = share_results(change_top(node, optimized))
+        statement = share_results(change_top(statement, optimized))
     knowledge.can_restart = can_restart
-    return node
+    return statement

@@ -21,8 +21,8 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.functions.volatility import is_immutable
-from mynode.sql.optimizer.fold_constants import is_truth_test
 from mynode.sql.optimizer.join_subqueries import only_existence
+from mynode.sql.optimizer.normalize.fold_constants import is_truth_test
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
 from mynode.sql.plan.expressions import (
     And,

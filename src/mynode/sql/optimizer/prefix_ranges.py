@@ -19,7 +19,7 @@ from mynode.sql.functions import regular_expressions
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import Comparison
 from mynode.sql.optimizer.estimate import has_statistics
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_steady
 from mynode.values.types import TEXT

@@ -32,11 +32,11 @@ from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.costs import page_rows
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.fold_constants import folded
-from mynode.sql.optimizer.implied_conditions import is_widening
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.push_down_sorts import keys_below, keys_of_branch, push_down_sorts
 from mynode.sql.optimizer.rewriting import replaced, with_first_input
 from mynode.sql.optimizer.selectivity import are_known_at_start, known
+from mynode.sql.plan.effects import is_widening
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,

@@ -17,7 +17,7 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.push_down_filters import push_down_filters
+from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
 from mynode.sql.plan.expressions import Expression, columns_in, columns_of, is_volatile
 from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns
 

@@ -27,7 +27,7 @@ from mynode.sql.optimizer.bets import has_stake
 from mynode.sql.optimizer.costs import PAIRED, UNEVEN
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row, without_lookups
-from mynode.sql.optimizer.push_down_filters import tells_equals_apart
+from mynode.sql.optimizer.normalize.push_down_filters import tells_equals_apart
 from mynode.sql.optimizer.rewriting import change_expressions, change_inputs, column_for, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import uncorrelated

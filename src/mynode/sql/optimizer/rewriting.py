@@ -246,6 +246,13 @@ def with_first_input(node: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNod
     return change_inputs(node, lambda below: new if below is inputs(node)[0] else below)
 
 
+WITH_EXPRESSIONS: Final = (
+    plan.ValueRows, plan.FunctionRows, plan.CatalogRows, plan.Filter, plan.Project, plan.Sort, plan.Limit,
+    plan.TiedLimit, plan.Aggregation, plan.Windowed, plan.FirstOfEach, plan.Join, plan.Apply,
+)  # fmt: skip
+"""The types of the nodes that `change_expressions` can change."""
+
+
 def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expression]) -> plan.QueryNode:
     """The node with `change` applied to each of its own expressions, but not to those of its inputs."""
     match node:

@@ -23,7 +23,7 @@ from mynode.base.frozen import Frozen
 from mynode.relation.statistics.records import ColumnStatistics, expression_slot
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NULL, comparison, equated
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.plan.expressions import (
     And,
     Call,

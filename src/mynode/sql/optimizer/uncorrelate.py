@@ -22,7 +22,7 @@ from dataclasses import replace
 from typing import TypeAlias
 
 from mynode.sql import plan
-from mynode.sql.optimizer.implied_conditions import is_plain
+from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -68,7 +68,7 @@ def uncorrelated(node: plan.QueryNode, outer: Set[PlanColumn], *, only_existence
                 return below and (replace(node, input=below[0]), below[1])
         case plan.Barrier() if not any(uses(each, outer) for each in node.guards):
             below = uncorrelated(node.input, outer, only_existence=only_existence)
-            if below and all(map(is_plain, below[1])):  # They have passed it on their way down; see `barriers`.
+            if below and all(map(is_safe, below[1])):  # They have passed it on their way down; see `barriers`.
                 return replace(node, input=below[0]), below[1]
         case plan.Distinct() | plan.Sort(first=None) if only_existence:
             return uncorrelated(node.input, outer, only_existence=True)

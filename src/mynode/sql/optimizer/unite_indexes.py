@@ -23,7 +23,7 @@ from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function
 from mynode.sql.optimizer.costs import RUN, VECTOR_GAIN, cost_of, page_rows
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
-from mynode.sql.optimizer.join_arrays import by_elements
+from mynode.sql.optimizer.normalize.join_arrays import by_elements
 from mynode.sql.optimizer.rewriting import with_key
 from mynode.sql.optimizer.use_index import use_index, without_index
 from mynode.sql.optimizer.use_inverted_index import entries_of, use_inverted_index

@@ -18,8 +18,8 @@ from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, pr
 from mynode.sql import plan
 from mynode.sql.binding import index_rules
 from mynode.sql.binding.index_expressions import bound_index
-from mynode.sql.optimizer.fold_constants import folded, is_cast_to_text, text_in
-from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.optimizer.normalize.fold_constants import folded, is_cast_to_text, text_in
+from mynode.sql.optimizer.normalize.or_to_in import with_in_lists
 from mynode.sql.optimizer.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
 from mynode.sql.plan import spellings

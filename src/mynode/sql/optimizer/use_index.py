@@ -42,8 +42,8 @@ from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.costs import cost_of, routine_calls
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics, rows_in_reach
-from mynode.sql.optimizer.fold_constants import folded
 from mynode.sql.optimizer.loose_bounds import loose_bounds
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,

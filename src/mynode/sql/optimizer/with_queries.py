@@ -39,6 +39,8 @@ def in_parts(top: plan.QueryNode, optimized: Rule) -> plan.QueryNode:
             return node
         return replace(scans[node.key], columns=node.columns, picked=node.picked)
 
+    if plan.With not in map(type, nodes(top)):
+        return optimized(top)
     top = rewrite_query(top, detached)
     uses = {key: [each.key for each in with_scans(node.query)] for key, node in queries.items()}
     for key in TopologicalSorter(uses).static_order():

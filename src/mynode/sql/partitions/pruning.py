@@ -18,7 +18,7 @@ from mynode.relation.keys import ABOVE
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.functions.comparison import MIRRORED
 from mynode.sql.functions.function import Function
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.partitions.tree import Node, Span
 from mynode.sql.plan.expressions import (
     Call,

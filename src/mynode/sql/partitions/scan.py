@@ -30,10 +30,10 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import FirstRows, usual_first_rows
-from mynode.sql.optimizer.optimizer import optimize, with_computed_paths
+from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
 from mynode.sql.optimizer.sort_by_index import first_in_order, never_null
-from mynode.sql.optimizer.usable_paths import computed_paths, keys_of
+from mynode.sql.optimizer.usable_paths import computed_paths, keys_of, note_computed_paths
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning
 from mynode.sql.partitions.tree import Node, forest, read_definition
@@ -225,7 +225,7 @@ class PartitionScans:
         wanted = tuple(column for ordinal, column in enumerate(scan.columns) if ordinal not in scan.unused)
         rows = plan.Project(plan.Filter(own, condition) if condition else own, tuple(map(ColumnValue, wanted)), wanted)
         knowledge = (scan.knowledge or Knowledge({}, {})).of_partition(scan.table, own.table)
-        optimized = optimize(with_computed_paths(plan.Select(rows)), knowledge)
+        optimized = optimize(plan.Select(rewrite_query(rows, note_computed_paths)), knowledge)
         found = rewrite_query(optimized.input if isinstance(optimized, plan.Select) else rows, self._without_hints)
         return found.input if isinstance(found, plan.Project) and found.values == rows.values and wanted else found
 

@@ -116,9 +116,9 @@ def _risk_of_call(call: Call) -> _Risk:
             return _Risk.NONE
         case Failure.AT_LIMITS, _:
             return _Risk.NOT_BY_ROW
-        case Failure.BY_PATTERN, (_, Constant(str(pattern)), *escape) if escape in ([], [_BACKSLASH]):
+        case Failure.BY_LIKE_PATTERN, (_, Constant(str(pattern)), *escape) if escape in ([], [_BACKSLASH]):
             return _Risk.NO_ERROR if cannot_fail(pattern) else _Risk.BY_ROW
-        case Failure.BY_PATTERN, (_, *pattern) if all(map(is_steady, pattern)):
+        case Failure.BY_PATTERN | Failure.BY_LIKE_PATTERN, (_, *pattern) if all(map(is_steady, pattern)):
             return _Risk.NOT_BY_ROW
     return _Risk.NOT_BY_ROW if is_steady(call) and call.function.routine is None else _Risk.BY_ROW
 

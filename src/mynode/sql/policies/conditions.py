@@ -20,7 +20,7 @@ from mynode.sql.binding.privileges import current_role, denied, is_restricted, r
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
 from mynode.sql.functions.function import Function
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction
 from mynode.sql.planning.stored_selects import binding, select_of
 from mynode.sql.policies.past import asking_today, subquery_asking_today

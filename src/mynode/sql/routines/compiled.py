@@ -27,7 +27,7 @@ from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.engine import PreparedStatement
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.routines.activation import need_schemas
 from mynode.sql.routines.data_types import plans_of

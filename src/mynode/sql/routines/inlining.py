@@ -29,7 +29,7 @@ from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.records import ROW
 from mynode.sql.optimizer.comparisons import comparison
-from mynode.sql.optimizer.fold_constants import folded
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
 from mynode.sql.optimizer.uncorrelate import uses
 from mynode.sql.plan.expressions import (

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.sql.optimizer.prune_columns import prune_columns
+from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from tests.support.sql_database import SqlDatabase
 
 
@@ -45,7 +45,7 @@ def test_the_page_is_the_same(database, sql):
         "SELECT * FROM t ORDER BY n LIMIT 20 FOR UPDATE",
     ],
 )
-def test_narrow_rows_long_pages_and_small_sorts_need_no_fetches(database, sql):
+def test_prune_columns_long_pages_and_small_sorts_need_no_fetches(database, sql):
     assert not is_late(database, sql)
 
 

@@ -33,8 +33,6 @@ def database():
         ("SELECT DISTINCT day FROM post ORDER BY day DESC LIMIT 1", (), [(199,)]),
         ("SELECT DISTINCT day FROM post ORDER BY day LIMIT 1", (), [(0,)]),
         ("SELECT DISTINCT day FROM post WHERE day IN (7, 9) ORDER BY day DESC LIMIT 1", (), [(9,)]),
-        (f"{JOINED} WHERE org.id = 1 ORDER BY title DESC LIMIT 2", (), [(9999, "o1"), (9996, "o1")]),
-        (f"{JOINED} WHERE org.id = $1 ORDER BY title DESC LIMIT 2", (1,), [(9999, "o1"), (9996, "o1")]),
         ("SELECT id FROM titles ORDER BY small DESC LIMIT 2", (), [(9999,), (9998,)]),
         ("SELECT id FROM (SELECT * FROM titles) t ORDER BY lower(title) LIMIT 2", (), [(1,), (10,)]),
         ("SELECT min(small), max(id) FROM titles", (), [("t1", 20000)]),

@@ -48,7 +48,7 @@ def test_explain_shows_a_query_that_is_planned_once_by_its_name() -> None:
 
 
 def test_a_long_plan_comes_in_batches_with_its_measurements() -> None:
-    assert len(SqlDatabase().rows(f"EXPLAIN ANALYZE {doubling('SELECT 7', 24)} TABLE q24")) > ROWS_PER_BATCH
+    assert len(SqlDatabase().rows(f"EXPLAIN ANALYZE {doubling('SELECT 7', 30)} TABLE q30")) > ROWS_PER_BATCH
 
 
 def test_a_chain_can_be_in_a_view_a_function_and_a_merge() -> None:

@@ -48,6 +48,6 @@ def test_the_rows_and_their_order_stay(sales, monkeypatch, sql):
         return database.rows(sql), any("Seq Scan" in line for (line,) in database.rows(f"EXPLAIN {sql}"))
 
     rows, scans = outcome()
-    monkeypatch.setattr("mynode.sql.optimizer.optimizer._CACHED_ROWS", 0)
+    monkeypatch.setattr("mynode.sql.optimizer.node_rules._CACHED_ROWS", 0)
     assert not scans
     assert outcome() == (rows, sql in SORTED)

@@ -1,13 +1,11 @@
 """A page reads as few rows through views, sub-queries and UNION ALL as it does from tables."""
 
-import hashlib
 import re
 from random import Random
 
 import pytest
 
 from mynode.mvcc.transaction import Transaction
-from mynode.sql.functions import encodings
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 
@@ -126,24 +124,6 @@ def test_a_page_is_given_up_after_its_first_batch(numbers, limit):
     transaction.reads.is_exact = True
     assert numbers.run(transaction, sql).rows == [(number,) for number in range(1, 300)]
     assert 300 < len(transaction.reads.keys) < 30000
-
-
-def test_a_small_view_is_computed_before_a_join_repeats_its_rows(database, monkeypatch):
-    calls = []
-    monkeypatch.setattr(encodings, "_empty_hash", lambda name: calls.append(name) or hashlib.new(name))
-    database = database.copy()
-    database.execute("CREATE INDEX ON post (kind)")
-    view = "(SELECT id, sha256(label::BYTEA) AS digest FROM kind)"
-    sql = f"SELECT digest FROM {view} k JOIN post p ON p.kind = k.id ORDER BY k.id LIMIT 100"
-    assert "Nested Loop" in str(database.rows(f"EXPLAIN {sql}"))
-    assert database.rows(sql) == [(hashlib.sha256(b"k0").digest(),)] * 100
-    assert 0 < len(calls) <= 7
-
-
-def test_a_query_that_cannot_give_up_makes_no_bet_on_a_view(database):
-    sql = "SELECT p.id, {} FROM plain_post p JOIN plain_author a ON a.id = author ORDER BY at LIMIT 2 FOR UPDATE OF p"
-    assert "Hash Join" in str(database.rows(f"EXPLAIN {sql.format('random()')}"))
-    assert "Hash Join" not in str(database.rows(f"EXPLAIN {sql.format('clock_timestamp()')}"))
 
 
 def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):

@@ -43,9 +43,9 @@ from mynode.sql.execution.vectors.kinds import kind_of
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.optimizer.barriers import computes_keys
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
+from mynode.sql.optimizer.normalize.barriers import computes_keys
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.plan.expressions import (

@@ -22,15 +22,13 @@ from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.aggregates import AGGREGATES, FOLDS
 from mynode.sql.functions.function import Aggregate, Function
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import column_for
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Constant, Expression, PlanColumn, is_volatile
 from mynode.sql.plan.parts import expressions
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import BIGINT, NUMERIC
 
-_LEAST_ROWS: Final = plan.UNKNOWN_ROWS
-"""Fewer rows would not run on vectors."""
 _EXACT: Final = frozenset(each for each in AGGREGATES if each.merge is not None)
 _COUNT: Final = next(each for each in _EXACT if each.name == "count")
 _SUMS: Final = {each.parameter: each for each in _EXACT if each.name == "sum"}
@@ -39,19 +37,19 @@ _SUM_OF_COUNTS: Final = replace(
 )
 
 
-def group_twice(node: plan.Aggregation) -> plan.QueryNode:
-    """For a node with several grouping sets."""
-    if estimated_rows(node.input) <= _LEAST_ROWS or not all(map(_can_be_split, node.aggregates)):
+@rule(plan.Aggregation)
+def group_twice(node: plan.QueryNode) -> plan.QueryNode:
+    if not isinstance(node, plan.Aggregation) or not node.more_keys or not all(map(_can_be_split, node.aggregates)):
         return node
     sets = (node.keys, *node.more_keys)
     used = dict.fromkeys(key for each in with_pauses(sets) for key in each if not isinstance(key, Constant))
     if not used or any(map(is_volatile, with_pauses(expressions(node)))):
         return node
+    if not any(set(each) >= used.keys() for each in with_pauses(sets)):
+        return node  # The first step would be an additional grouping set.
     keys: dict[Expression, PlanColumn] = {key: column_for(key) for key in used}
     partials = {part: _column(part) for call in node.aggregates for part in _parts(call)}
     below = plan.Aggregation(node.input, tuple(keys), tuple(partials), (*keys.values(), *partials.values()))
-    if not any(set(each) >= keys.keys() for each in with_pauses(sets)) and not _has_few_groups(below):
-        return node  # The first step would be an additional grouping set that saves the others nothing.
     first, *more = (tuple(ColumnValue(keys[key]) if key in keys else key for key in each) for each in with_pauses(sets))
     calls = tuple(AggregateCall(_again(part.aggregate), ColumnValue(each), False) for part, each in partials.items())
     totals = dict(zip(partials, map(_column, calls), strict=True))
@@ -59,10 +57,6 @@ def group_twice(node: plan.Aggregation) -> plan.QueryNode:
     above = plan.Aggregation(below, first, calls, (*key_columns, *totals.values()), tuple(more))
     results = (_result(call, [totals[part] for part in _parts(call)]) for call in node.aggregates)
     return plan.Project(above, (*map(ColumnValue, key_columns), *results), node.columns)
-
-
-def _has_few_groups(node: plan.Aggregation) -> bool:
-    return 2 * estimated_rows(node) < estimated_rows(node.input)
 
 
 def _column(call: AggregateCall) -> PlanColumn:

@@ -14,8 +14,8 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import IS_FREE
-from mynode.sql.optimizer.implied_conditions import compared, is_plain
 from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.plan.effects import is_leakproof, is_safe
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -28,11 +28,11 @@ from mynode.sql.plan.expressions import (
     children,
     columns_in,
     conjuncts,
-    is_built_in,
     is_fixed,
     is_steady,
     outer_columns_of,
     walk,
+    with_children,
 )
 from mynode.sql.plan.parts import calls_query, expressions, filter_conditions, nodes, outer_columns
 
@@ -45,19 +45,27 @@ def admitted(barrier: plan.Barrier, conditions: Sequence[Expression]) -> tuple[p
     for part in conditions:
         if isinstance(part, Call) and part.function in IS_FREE.values():  # Nobody learns which rows SKIP LOCKED skips.
             passing.append(part)
-            continue
-        is_membership = isinstance(part, Call) and part.function.name == "= ANY" and not part.function.takes_context
-        operands = children(part) if is_membership else compared(part)
-        computed = [operand for operand in operands if not isinstance(operand, _PLAIN)]
-        is_guarded = not isinstance(part, (Call, InList))  # In an OR, the other operands may protect it from an error.
-        if not all(map(is_steady, computed)) or (is_guarded and any(map(_can_fail, computed))):
-            continue
-        is_harmless = not any(_may_run_code(each) for operand in computed for each in walk(operand))
-        if columns_in(part) <= stored and is_harmless and part not in computed:
+        elif columns_in(part) <= stored and (computed := _computed_first(part)) is not None:
             first |= dict.fromkeys(computed)
             passing.append(part)
     guards = (*barrier.guards, *guards_among(conditions)) if len(first) > len(barrier.first) else barrier.guards
     return replace(barrier, first=tuple(first), guards=guards), passing
+
+
+def _computed_first(condition: Expression) -> list[Expression] | None:
+    """The operands that the barrier must compute so that the condition is leakproof; None if that is not enough.
+
+    In an OR or a CASE, other parts may protect an operand from its error, so it cannot be computed first.
+    """
+    if is_steady(condition):
+        return None
+    if not isinstance(condition, (Call, InList)):
+        return [] if is_leakproof(condition) else None
+    computed = [each for each in children(condition) if is_steady(each) and not is_leakproof(each)]
+    if any(_may_run_code(part) for each in computed for part in walk(each)):
+        return None
+    rest = [Constant(None, each.type) if is_steady(each) else each for each in children(condition)]
+    return computed if is_leakproof(with_children(condition, rest)) else None
 
 
 def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
@@ -104,7 +112,7 @@ def _guards_of_keys(node: plan.Filter) -> tuple[Expression, ...]:
         return any(isinstance(part, OuterValue) and part.column in outer_columns(node.input) for part in walk(test))
 
     fixed = filter(is_fixed, conjuncts(node.condition))
-    return tuple(each for each in fixed if is_steady(each) or is_plain(each) or is_about_keys(each))
+    return tuple(each for each in fixed if is_steady(each) or is_safe(each) or is_about_keys(each))
 
 
 def computes_keys(node: plan.QueryNode) -> bool:
@@ -112,11 +120,6 @@ def computes_keys(node: plan.QueryNode) -> bool:
     sources = (below for below in nodes(node) if isinstance(below, (plan.Scan, plan.FunctionRows)))
     keys = (value for source in sources for value in expressions(source))
     return not all(isinstance(value, _PLAIN) for value in keys)
-
-
-def _can_fail(value: Expression) -> bool:
-    """False for a call such as `now()`, and for an integer that only gets a wider type."""
-    return not (is_plain(value) or (isinstance(value, Call) and not value.arguments and is_built_in(value)))
 
 
 def _may_run_code(part: Expression) -> bool:

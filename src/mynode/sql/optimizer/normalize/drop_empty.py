@@ -19,16 +19,22 @@ from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
-from mynode.sql.optimizer.fold_constants import folded, never_passes
-from mynode.sql.optimizer.push_down_filters import push_down_filters
-from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.optimizer.normalize.fold_constants import folded, never_passes
+from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
+from mynode.sql.optimizer.normalize.rule import rule
+from mynode.sql.optimizer.rewriting import column_for, rewrite_query
 from mynode.sql.plan.expressions import And, ColumnValue, Constant, Expression, IsNull, Or, PlanColumn, with_children
 from mynode.values.types import BOOLEAN
 
 _FALSE: Final = Constant(False, BOOLEAN)
 
 
-def drop_empty(node: plan.QueryNode) -> plan.QueryNode:
+@rule(plan.Filter, plan.Limit, plan.Join, plan.ValueRows, from_top=True)
+def drop_empty(top: plan.QueryNode) -> plan.QueryNode:
+    return rewrite_query(top, _without_empty)
+
+
+def _without_empty(node: plan.QueryNode) -> plan.QueryNode:
     if isinstance(node, plan.Filter) and isinstance(node.input, plan.Scan):
         condition = _possible(node.condition, node.input)
         node = node if condition is node.condition else replace(node, condition=condition)
@@ -88,7 +94,7 @@ def _without_empty_input(node: plan.QueryNode) -> plan.QueryNode:
             first, second = (_alone(side, node, map(column_for, values)) for side in (left, right))
             return plan.SetOperation(plan.SetOperator.UNION, first, second, node.columns)
         case plan.Filter(input=plan.Project(values=(*_, Constant(None)))):  # It stood above such a left join.
-            return push_down_filters(node)
+            return push_down_filters.rewrite(node)
         case plan.SetOperation(operator=plan.SetOperator.UNION) if _is_empty(node.left):
             return plan.Project(node.right, tuple(map(ColumnValue, node.right.columns)), node.columns)
         case plan.SetOperation(operator=plan.SetOperator.UNION) if _is_empty(node.right):

@@ -17,13 +17,8 @@ from __future__ import annotations
 from collections.abc import Iterator, Set
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.binding.collating import without_variant
-from mynode.sql.binding.row_values import COMPARISONS
-from mynode.sql.functions.function import Function
-from mynode.sql.functions.patterns import PATTERNS
-from mynode.sql.optimizer.or_to_in import with_in_lists
+from mynode.sql.optimizer.normalize.or_to_in import with_in_lists
 from mynode.sql.plan.effects import is_safe
-from mynode.sql.plan.effects import is_widening as is_widening
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -42,26 +37,15 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 
-is_plain = is_safe
-
 
 def compared(condition: Expression) -> Iterator[Expression]:
     """The operands of the plain comparisons and NULL tests that the condition consists of."""
-    is_comparison = (
-        isinstance(condition, Call) and condition.function.is_operator and condition.function.name in COMPARISONS
-    )
+    is_comparison = isinstance(condition, Call) and condition.function.is_comparison
     if is_comparison or isinstance(condition, (And, Or, Not, IsNull, IsTruth, IsDistinct, InList)):
         for part in children(condition):
             yield from compared(part)
     else:
         yield condition
-
-
-def is_like(function: Function) -> bool:
-    """Whether it is LIKE or ILIKE, for any collation."""
-    return function in PATTERNS or (
-        function.name != (own := without_variant(function.name)) and own in ("ilike", "~~*", "!~~*")
-    )
 
 
 def factored(condition: Expression) -> tuple[Expression, ...]:

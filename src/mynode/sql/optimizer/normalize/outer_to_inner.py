@@ -5,8 +5,7 @@
 
 For a row of `t` without a partner, `u.b` is NULL, and `NULL > 5` is not TRUE. In the same way, a full join becomes a
 left join. Inner joins are better because they can be reordered, and conditions can move to both of their sides.
-The condition of a later join, an IN, or a WHERE outside a view has the same effect. A LATERAL that has become
-inner gets another chance in `join_subqueries`.
+The condition of a later join, an IN, or a WHERE outside a view has the same effect.
 """
 
 from __future__ import annotations
@@ -16,7 +15,7 @@ from dataclasses import replace
 from functools import partial
 
 from mynode.sql import plan
-from mynode.sql.optimizer.join_subqueries import join_subqueries
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import change_inputs
 from mynode.sql.plan.expressions import (
     And,
@@ -37,6 +36,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import nodes
 
 
+@rule(plan.Filter, plan.Join)
 def outer_to_inner(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, (plan.Filter, plan.Join)) or node.condition is None:
         return node
@@ -51,13 +51,13 @@ def _with_stricter_joins(node: plan.QueryNode, conditions: Sequence[Expression])
     """Make the joins in the node as strict as possible, given that only rows that pass these conditions count."""
     match node:
         case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.left):
-            return _with_stricter_joins(outer_to_inner(replace(node, kind=plan.JoinKind.LEFT)), conditions)
+            return _with_stricter_joins(outer_to_inner.rewrite(replace(node, kind=plan.JoinKind.LEFT)), conditions)
         case plan.Join(kind=plan.JoinKind.FULL) if _reject_nulls(conditions, node.right):
             return _with_stricter_joins(replace(node, left=node.right, right=node.left), conditions)
         case plan.Join(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
-            return _with_stricter_joins(outer_to_inner(replace(node, kind=plan.JoinKind.INNER)), conditions)
+            return _with_stricter_joins(outer_to_inner.rewrite(replace(node, kind=plan.JoinKind.INNER)), conditions)
         case plan.LookupJoin(kind=plan.JoinKind.LEFT) if _reject_nulls(conditions, node.right):
-            return _with_stricter_joins(join_subqueries(replace(node, kind=plan.JoinKind.INNER)), conditions)
+            return _with_stricter_joins(replace(node, kind=plan.JoinKind.INNER), conditions)
         case plan.Join(kind=plan.JoinKind.INNER):
             return change_inputs(node, lambda side: _with_stricter_joins(side, conditions))
         case plan.Join() | plan.LookupJoin() if node.kind is not plan.JoinKind.FULL:
@@ -93,15 +93,15 @@ def never_true(condition: Expression, columns: Set[PlanColumn]) -> bool:
         case Or(operands):
             return all(never_true(operand, columns) for operand in operands)
         case IsTruth(operand):
-            return _is_null(operand, columns)
+            return is_null_without(operand, columns)
         case Call(function, (operand, _)) if function.name == "= ANY" and not function.takes_context:
-            return _is_null(operand, columns)
+            return is_null_without(operand, columns)
         case Not(IsNull(operand)):
-            return _is_null(operand, columns)
-    return _is_null(condition, columns)
+            return is_null_without(operand, columns)
+    return is_null_without(condition, columns)
 
 
-def _is_null(expression: Expression, columns: Set[PlanColumn]) -> bool:
+def is_null_without(expression: Expression, columns: Set[PlanColumn]) -> bool:
     """Whether the value is certainly NULL when all these columns are NULL."""
     match expression:
         case Constant(value=value):
@@ -109,9 +109,9 @@ def _is_null(expression: Expression, columns: Set[PlanColumn]) -> bool:
         case ColumnValue(column):
             return column in columns
         case Call(function, arguments):
-            return function.strict and any(_is_null(argument, columns) for argument in arguments)
+            return function.strict and any(is_null_without(argument, columns) for argument in arguments)
         case Not(operand) | InList(operand=operand):
-            return _is_null(operand, columns)
+            return is_null_without(operand, columns)
         case And(operands) | Or(operands):
-            return all(_is_null(operand, columns) for operand in operands)
+            return all(is_null_without(operand, columns) for operand in operands)
     return False

@@ -11,12 +11,14 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import change_expressions
+from mynode.sql.optimizer.normalize.rule import rule
+from mynode.sql.optimizer.rewriting import WITH_EXPRESSIONS, change_expressions
 from mynode.sql.plan.expressions import Call, Expression, InList, Or, columns_in, is_fixed, is_volatile, rewrite
 
 _MOST_COLUMNS: Final = 16
 
 
+@rule(*WITH_EXPRESSIONS)
 def or_to_in(node: plan.QueryNode) -> plan.QueryNode:
     return change_expressions(node, with_in_lists)
 

@@ -30,7 +30,8 @@ from mynode.sql.functions.comparison import ENUM_ORDERS
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.optimizer.rewriting import change_expressions
+from mynode.sql.optimizer.normalize.rule import rule
+from mynode.sql.optimizer.rewriting import WITH_EXPRESSIONS, change_expressions
 from mynode.sql.plan import spellings
 from mynode.sql.plan.expressions import (
     And,
@@ -56,6 +57,7 @@ _LONGEST: Final = 100
 """The longest computed value that a plan may hold, in characters or bytes."""
 
 
+@rule(*WITH_EXPRESSIONS)
 def fold_constants(node: plan.QueryNode) -> plan.QueryNode:
     changed = change_expressions(node, folded)
     if isinstance(changed, plan.Sort) and any(isinstance(key.value, Constant) for key in changed.keys):

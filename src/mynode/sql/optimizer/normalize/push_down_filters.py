@@ -16,7 +16,6 @@ An outer join limits which conditions may move. For `t LEFT JOIN u`:
     in the WHERE     moves down to `t`              stays: it must see the NULLs of rows without a partner
 
 An OR over both sides stays, but what follows from it for one side moves down (see `implied_conditions`).
-`t.id = u.t_id AND t.id = 1` becomes `u.t_id = 1 AND t.id = 1`, so that `u` can be read in the best way for that value.
 After `FULL JOIN … USING (id)`, a comparison of `id` is copied to both sides.
 
 More limits:
@@ -31,18 +30,18 @@ from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
 from dataclasses import replace
-from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import LOCK_PAGE
-from mynode.sql.optimizer.barriers import admitted, guards_among
-from mynode.sql.optimizer.comparisons import comparison, comparisons, equated, equated_sides
-from mynode.sql.optimizer.condition_order import in_order
-from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.implied_conditions import compared, factored, implied, is_plain, is_widening
+from mynode.sql.optimizer.comparisons import comparison, equated_sides
+from mynode.sql.optimizer.normalize.barriers import admitted, guards_among
+from mynode.sql.optimizer.normalize.condition_order import in_order
+from mynode.sql.optimizer.normalize.implied_conditions import compared, factored, implied
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import replaced, would_swell
-from mynode.sql.optimizer.selectivity import known
+from mynode.sql.plan.effects import is_safe, is_widening
 from mynode.sql.plan.expressions import (
+    And,
     Call,
     Coalesce,
     ColumnValue,
@@ -53,7 +52,6 @@ from mynode.sql.plan.expressions import (
     columns_of,
     conjunction,
     conjuncts,
-    is_steady,
     is_volatile,
     substitute,
     walk,
@@ -61,20 +59,20 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import partition_columns
 from mynode.values.compare import has_equal_forms
 
-_MANY_PARTNERS: Final = 1_000
-"""Fewer are quickly looked up, whatever is done with them."""
 
-
+@rule(plan.Filter, plan.Join)
 def push_down_filters(node: plan.QueryNode) -> plan.QueryNode:
     match node:
+        case plan.Filter(input=plan.Scan(), condition=condition) if not isinstance(condition, And):
+            return node
         case plan.Filter(input=below, condition=condition):
-            return _filtered(below, conjuncts(condition))
+            return filtered(below, conjuncts(condition))
         case plan.Join(condition=condition) if condition is not None:
             return _filtered_join(replace(node, condition=None), conjuncts(condition), ())
     return node
 
 
-def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
+def filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The rows of the node that pass the conditions, which are tested as far down as possible."""
     merges_equals = isinstance(node, (plan.Distinct, plan.Aggregation, plan.Windowed, plan.FirstOfEach))
     moving: list[Expression] = []
@@ -85,27 +83,27 @@ def _filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Qu
         case plan.Filter(condition=Call() as lock) if lock.function is LOCK_PAGE:
             return _filter_above(node, conditions)
         case plan.Filter():
-            return _filtered(node.input, (*conjuncts(node.condition), *conditions))
+            return filtered(node.input, (*conjuncts(node.condition), *conditions))
         case plan.Join():
             return _filter_above(_filtered_join(node, (), moving), staying)
         case plan.Sort() | plan.Distinct():
-            return _filter_above(replace(node, input=_filtered(node.input, moving)), staying)
+            return _filter_above(replace(node, input=filtered(node.input, moving)), staying)
         case plan.Barrier():
             barrier, below = admitted(node, moving)
-            inside = replace(barrier, input=_filtered(node.input, below)) if below else node
+            inside = replace(barrier, input=filtered(node.input, below)) if below else node
             return _filter_above(inside, [part for part in conditions if part not in below])
         case plan.Apply():
             on_result = [part for part in moving if node.column in columns_in(part)]
             below = [part for part in moving if node.column not in columns_in(part)]
-            changed = replace(node, input=_filtered(node.input, below)) if below else node
+            changed = replace(node, input=filtered(node.input, below)) if below else node
             return _filter_above(changed, (*on_result, *staying))
         case plan.LookupJoin():  # LATERAL, or a function that returns rows
             left = frozenset(node.left.columns)
             below = [part for part in moving if columns_in(part) <= left]
-            changed_join = replace(node, left=_filtered(node.left, below)) if below else node
+            changed_join = replace(node, left=filtered(node.left, below)) if below else node
             return _filter_above(changed_join, [part for part in conditions if part not in below])
-        case plan.SetOperation(kind) if moving and (kind is plan.SetOperator.UNION or all(map(is_plain, moving))):
-            sides = [_filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
+        case plan.SetOperation(kind) if moving and (kind is plan.SetOperator.UNION or all(map(is_safe, moving))):
+            sides = [filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
             return _filter_above(replace(node, left=sides[0], right=sides[1]), staying)
         case plan.Project():
             values = dict(zip(node.columns, node.values, strict=True))
@@ -154,7 +152,7 @@ def _filtered_below(
             below.append(changed)
     if not below:
         return _filter_above(node, staying)
-    return _filter_above(replace(node, input=_filtered(node.input, below)), staying)
+    return _filter_above(replace(node, input=filtered(node.input, below)), staying)
 
 
 def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Expression]) -> plan.QueryNode:
@@ -191,31 +189,9 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
             to_left += (*guards, of_sides[0])
             to_right += (*guards, of_sides[1])
     staying[:0] = () if node.condition is None else conjuncts(node.condition)
-    for part in list(staying) if is_inner and (to_left or to_right) else ():
-        for fixed, other, to_other in ((to_left, node.right, to_right), (to_right, node.left, to_left)):
-            if (with_value := _with_value(part, fixed, other)) is not None:
-                staying.remove(part)
-                if with_value not in to_other:
-                    to_other.append(with_value)
-                break
-    left = _filtered(node.left, to_left) if to_left else node.left
-    right = _filtered(node.right, to_right) if to_right else node.right
+    left = filtered(node.left, to_left) if to_left else node.left
+    right = filtered(node.right, to_right) if to_right else node.right
     return _filter_above(replace(node, left=left, right=right, condition=conjunction(tuple(staying))), above)
-
-
-def _with_value(equality: Expression, conditions: Sequence[Expression], other: plan.QueryNode) -> Expression | None:
-    """`b = 1` for `a = b`, if one of the conditions is `a = 1`, and many rows of the other input can have one `b`."""
-    if not isinstance(equality, Call) or equality.function.routine or (pair := equated(equality)) is None:
-        return None
-    for test in comparisons(conditions) if pair[0].type is pair[1].type else ():
-        is_same = isinstance(test.source, Call) and test.source.function == equality.function
-        if is_same and test.operand in pair and is_steady(test.values[0]) and is_plain(test.source):
-            key = pair[test.operand == pair[0]]
-            if isinstance(key, ColumnValue) and (column := known(key, (other,))) is not None:
-                share = max(column.statistics.average_share, *column.statistics.values.shares, 0)
-                if share * estimated_rows(other) >= _MANY_PARTNERS:
-                    return Call(equality.function, (key, test.values[0]))
-    return None
 
 
 def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:

@@ -16,7 +16,8 @@ from __future__ import annotations
 
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
-from mynode.sql.optimizer.barriers import guards_among
+from mynode.sql.optimizer.normalize.barriers import guards_among
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import new_column
 from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.plan.expressions import (
@@ -32,6 +33,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import below_filter, computed_keys, filter_conditions
 
 
+@rule(plan.Filter)
 def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or not isinstance(node.input, plan.Scan):
         return node
@@ -53,7 +55,7 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
 
 def by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
     """The same rows by a look-up for each element, for a part of a join or of an OR; None if no index fits."""
-    semi = join_arrays(filtered)
+    semi = join_arrays.rewrite(filtered)
     if not isinstance(semi, plan.Join) or semi.condition is None:
         return None
     element = frozenset(semi.right.columns)

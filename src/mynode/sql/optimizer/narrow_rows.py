@@ -1,0 +1,139 @@
+"""The last step of choosing paths: no operator decodes, copies or holds a column that nothing above it uses.
+
+Scans learn which columns they need not decode. If only the number of rows matters, as in `SELECT count(*) FROM t`, they
+decode none. Below a node that holds rows, such as a sort or a hash join, a projection leaves out the unused columns.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.pausing import with_pauses
+from mynode.relation.paths import access_paths
+from mynode.sql import plan
+from mynode.sql.optimizer import fetch_late
+from mynode.sql.optimizer.estimate import finds_single_rows
+from mynode.sql.optimizer.normalize.prune_columns import Wanted, picked, pruned
+from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn
+from mynode.sql.plan.parts import below_filter, nodes_read_whole, outer_columns
+from mynode.values.types import SHORT_TYPES
+
+_FEW_ROWS: Final = 1_000
+"""A sort that keeps at most this many rows needs little memory."""
+
+
+def narrow_rows(top: plan.QueryNode) -> plan.QueryNode:
+    """Takes a whole query, whose top node keeps all its columns."""
+    return picked(top, top, top.columns, _descend)
+
+
+def _descend(above: plan.QueryNode, node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
+    rows = _own_way(node, wanted) or _completed(pruned(node, wanted, _descend))
+    if above is node or not isinstance(rows, (plan.Scan, plan.Filter, plan.Join)):
+        return rows
+    match above:
+        case plan.Join(kind=plan.JoinKind.INNER) if node is above.left and not isinstance(node, plan.Join):
+            return rows  # The join does not hold these rows.
+        case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
+            return _without_long(rows, wanted)
+        case plan.Aggregation() if not any(call.order for call in above.aggregates):
+            return _without_long(rows, wanted)
+        case plan.Sort() | plan.Join() | plan.Aggregation() | plan.Windowed() | plan.Filter(kept=True):
+            return _only(rows, wanted)
+    return rows
+
+
+def _own_way(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode | None:
+    match node:
+        case plan.Scan():
+            key = None if node.table.partitioning is not None and node.key not in wanted else node.key  # for `tableoid`
+            unused = _unused(node.table_columns, wanted)
+            return _covered(
+                replace(node, key=key, unused=unused, bare=key is None and len(unused) == len(node.table_columns))
+            )
+        case plan.CatalogRows():
+            return replace(node, unused=_unused(node.columns, wanted))
+        case plan.Limit() if (late := _fetched_late(node, wanted)) is not None:
+            return late
+        case plan.Filter(input=plan.Apply() as apply, kept=False) if _can_wait(apply, wanted):
+            rows = pruned(node, wanted, _descend)
+            kept = tuple(column for column in rows.columns if column in wanted)
+            return plan.Project(rows, tuple(map(ColumnValue, kept)), kept)
+    return None
+
+
+def _completed(rows: plan.QueryNode) -> plan.QueryNode:
+    match rows:
+        case plan.With():
+            whole = (each for each in nodes_read_whole(rows.input) if isinstance(each, plan.WithScan))
+            return replace(rows, is_read_whole=any(each.key == rows.key for each in whole))
+        case plan.Project() if any(column.deferred for column in rows.columns):
+            return _passing_errors(rows)
+    return rows
+
+
+def _unused(columns: tuple[PlanColumn, ...], wanted: Wanted) -> frozenset[int]:
+    return frozenset([ordinal for ordinal, column in enumerate(columns) if column not in wanted])
+
+
+def _only(rows: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
+    kept = tuple(column for column in with_pauses(rows.columns) if column in wanted)
+    if len(kept) == len(rows.columns):
+        return rows
+    return _passing_errors(plan.Project(rows, tuple(map(ColumnValue, kept)), kept))
+
+
+def _without_long(rows: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
+    """For a node that holds only some rows at a time. Copying all to leave out short values would not pay."""
+    is_light = all(column in wanted or column.type in SHORT_TYPES for column in with_pauses(rows.columns))
+    return rows if is_light else _only(rows, wanted)
+
+
+def _passing_errors(node: plan.Project) -> plan.Project:
+    """A deferred column that is only passed on keeps its error for a later node, so it is read as a plain one."""
+    passed = (
+        ColumnValue(replace(column, deferred=False)) if column.deferred and value == ColumnValue(column) else value
+        for value, column in zip(node.values, node.columns, strict=True)
+    )
+    return replace(node, values=tuple(passed))
+
+
+def _covered(scan: plan.Scan) -> plan.Scan:
+    """The scan by another index that has the same rows in its range, if that makes it index-only."""
+    match scan.access:
+        case plan.KeyPoints((key, *_)) if not finds_single_rows(scan):
+            width = len(key)
+        case plan.KeyRange(prefix):
+            width = len(prefix) + 1
+        case _:
+            return scan
+    if scan.is_ordered or not scan.fetches or scan.path not in (paths := access_paths(scan.table)):
+        return scan
+    alike = (path for path in paths if path.columns[:width] == scan.path.columns[:width])
+    return next((other for path in alike if (other := replace(scan, path=path)).is_index_only), scan)
+
+
+def _can_wait(node: plan.QueryNode, wanted: Wanted) -> bool:
+    """Whether a filter's sub-query need run only for some rows. It does so if a projection then drops its column."""
+    if any(column.deferred and column in wanted for column in node.columns):  # Passing one on would compute it.
+        return False
+    while isinstance(node, plan.Apply):
+        if node.column.deferred and outer_columns(node.subquery):
+            return True
+        node = node.input
+    return False
+
+
+def _fetched_late(node: plan.Limit, wanted: Wanted) -> plan.QueryNode | None:
+    sort = node.input if isinstance(node.input, plan.Sort) and node.input.first else None
+    scan = node.input if sort is None else below_filter(sort.input)
+    if not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
+        return None
+    if sort is not None:
+        joined = fetch_late.fetch_late(node, sort, scan, wanted)
+    else:
+        joined = fetch_late.skip_entries(node, scan, wanted) if node.limit and node.offset and scan.fetches else None
+    return joined and pruned(
+        plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns), wanted, _descend
+    )
