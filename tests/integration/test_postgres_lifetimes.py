@@ -94,3 +94,9 @@ async def test_a_cursor_cannot_read_the_past(client):
     past = "SELECT * FROM t AS OF SYSTEM TIME '-1s'"
     assert await after(client, f"DECLARE c CURSOR WITH HOLD FOR {past}") == ["0A000"]
     assert await after(client, "BEGIN", parse(past) + execute(max_rows=1, portal="p")) == ["0A000"]
+
+
+async def test_a_portal_has_effects_only_for_the_rows_that_were_asked_for(client):
+    numbered = parse("SELECT nextval('s') FROM generate_series(1, 9)") + bind("p")
+    assert await after(client, "CREATE SEQUENCE s", "BEGIN", numbered + go_on("p", 2)) == ["1", "2", "s"]
+    assert await after(client, "SELECT nextval('s')", go_on("p", 1)) == ["4", "s"]

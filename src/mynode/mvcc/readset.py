@@ -129,6 +129,10 @@ class ReadSet(Struct, eq=False):
         for low, high in other.ranges:
             self.add_range(low, high)
 
+    def clear(self) -> None:
+        """Forget all reads, because another set has taken them over."""
+        self.keys, self.ranges, self.present, self.whole, self._size_bytes = {}, [], {}, frozenset(), 0
+
     def __len__(self) -> int:
         return len(self.keys) + len(self.ranges) + len(self.present)
 

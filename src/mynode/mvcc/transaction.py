@@ -118,13 +118,14 @@ class Transaction:
     def at_present(self) -> Transaction:
         """A copy that does not see this transaction's later writes. What is read through it enters the same read
         set."""
-        return self._sharing_reads(self.writes.copy())
+        return self.with_writes(self.writes.copy())
 
     def with_later_writes(self) -> Transaction:
         """For a copy from `at_present`: the same with the writes of the original. Otherwise the transaction itself."""
-        return self if self.writes is self.lasting_writes else self._sharing_reads(self.lasting_writes)
+        return self if self.writes is self.lasting_writes else self.with_writes(self.lasting_writes)
 
-    def _sharing_reads(self, writes: WriteSet) -> Transaction:
+    def with_writes(self, writes: WriteSet) -> Transaction:
+        """The same view, read set and notes, with these writes instead of its own."""
         other = self._like(writes)
         other._reads, other._open_walks, other.notes = self._reads, self._open_walks, self.notes
         return other

@@ -3,20 +3,25 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from functools import partial
+from math import inf
 from typing import assert_never
 
-from mynode.base.sql_errors import DuplicateCursorError, NoActiveTransactionError
-from mynode.session.api import Completion, Portal, StatementRequest
+from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, NoActiveTransactionError
+from mynode.mvcc.transaction import Transaction
+from mynode.session.api import Completion, Notice, Portal, StatementRequest
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.effects import OpenFreshView
-from mynode.session.runner import Runner, as_of, refuse_as_of
+from mynode.session.runner import Collected, Runner, as_of, refuse_as_of
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, Memory
+from mynode.sql.execution.cursors import SuspendedQuery
+from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import FetchFrom
+
+type Notices = tuple[Notice, ...]
 
 
 class CursorControl:
@@ -36,11 +41,13 @@ class CursorControl:
             self._data.check_usable()
         match control:
             case ast.DeclareCursor():
-                yield from self._declare(request, parsed, control)
-                yield self._runner.done(request, WriteResult(Completion("DECLARE CURSOR", -1)), request.floor)
+                notices = yield from self._declare(request, parsed, control)
+                completion = Completion("DECLARE CURSOR", -1, notices=notices)
+                yield self._runner.done(request, WriteResult(completion), request.floor)
             case ast.Fetch():
                 cursor = self._cursors.find(control.cursor)
-                run = _fetched(cursor, control.start, control.count, "MOVE" if control.moves else "FETCH")
+                notices = yield from compute(self._runner, cursor, cursor.missing(control.start, control.count))
+                run = _fetched(cursor, control.start, control.count, "MOVE" if control.moves else "FETCH", notices)
                 yield from self._runner.send(request, request.floor, () if control.moves else cursor.columns, run)
             case ast.CloseCursor(name):
                 self._data.close_cursor(name)
@@ -49,7 +56,9 @@ class CursorControl:
             case _:
                 assert_never(control)
 
-    def _declare(self, request: StatementRequest, parsed: ParsedStatement, control: ast.DeclareCursor) -> Steps[None]:
+    def _declare(
+        self, request: StatementRequest, parsed: ParsedStatement, control: ast.DeclareCursor
+    ) -> Steps[Notices]:
         if self._data.has_cursor(control.name):
             raise DuplicateCursorError(f'cursor "{control.name}" already exists')
         query, block = query_of(parsed, control, self._engine), self._data.block
@@ -57,14 +66,18 @@ class CursorControl:
             with_keys = isinstance(control.query.body, ast.Select) and bool(control.query.locking)
             if with_keys:  # The text is the plan's key, and Describe plans the query without them.
                 query = replace(query, text=f"{query.text}\n-- with keys", ast=replace(control.query, with_keys=True))
-            cursor = yield from self._open(request, query, block)
+            cursor, notices = yield from self._open(request, query, block)
             if with_keys:
                 cursor.hide_keys()
             cursor.holds, cursor.scrolls = control.holds, control.scrolls
             self._cursors.add(control.name, cursor)
-            return
+            return notices
         if not control.holds:
             raise NoActiveTransactionError("DECLARE CURSOR can only be used in transaction blocks")
+        if calls_sequence(parsed.text, control.query):
+            raise FeatureNotSupportedError(
+                "cursors over nextval and setval are not supported outside a transaction block"
+            )
         refuse_as_of(query)
         view = yield from open_view(OpenFreshView())
         cursor = self._runner.cursor(
@@ -73,27 +86,52 @@ class CursorControl:
         cursor.scrolls = control.scrolls
         cursor.keep_all()
         self._cursors.add_outliving({control.name: cursor})
+        return ()
 
-    def _open(self, request: StatementRequest, query: ParsedStatement, block: TransactionBlock) -> Steps[Cursor]:
+    def _open(
+        self, request: StatementRequest, query: ParsedStatement, block: TransactionBlock, first: float = 0
+    ) -> Steps[tuple[Cursor, Notices]]:
+        """Open a cursor. One that computes its rows in portions computes the `first` ones."""
         refuse_as_of(query)
-        coordinator = yield from self._runner.opened(block)
-        if not self._runner.only_reads(request, query, coordinator.transaction):  # All its rows are locked at once.
-            work = partial(self._runner.collect, request, query, block.now)
-            result = yield from self._runner.locked(coordinator, work)
-            return Cursor(result.again(), result.columns, Memory())
-        return self._runner.cursor(request, query, coordinator.transaction.at_present(), block.now)
+        runner = self._runner
+        coordinator = yield from runner.opened(block)
+        only_reads = runner.only_reads(request, query, coordinator.transaction)
+        if only_reads and not runner.prepared(request, query, coordinator.transaction).runs_in_portions:
+            return runner.cursor(request, query, coordinator.transaction.at_present(), block.now), ()
+        suspended: SuspendedQuery | None = None
+
+        def work(transaction: Transaction) -> Collected:
+            nonlocal suspended
+            if suspended is not None:
+                suspended.close()
+            suspended = None
+            if query.control is None and (prepared := runner.prepared(request, query, transaction)).runs_in_portions:
+                suspended = prepared.suspended(request.parameters, Memory())
+                run = suspended.portion(first, runner.context(transaction, (), block.now))
+                return Collected.of(run, prepared.columns)
+            return runner.collect(request, query, block.now, transaction)
+
+        result = yield from runner.locked(coordinator, work)
+        if suspended is None:
+            return Cursor(result.again(), result.columns, Memory()), result.completion.notices
+        suspended.advance()
+        cursor = Cursor(suspended, result.columns, suspended.memory)
+        cursor.add(result.batches)
+        return cursor, result.completion.notices
 
     # --- portals -----------------------------------------------------------------------------------------------------
 
     def portal(self, request: StatementRequest, parsed: ParsedStatement, portal: Portal) -> Steps[None]:
         """Return the next rows of a portal. It is opened first, unless the request continues one."""
         self._data.check_usable()
+        notices: Notices = ()
         if not portal.goes_on:
             block = self._data.block_for("a portal")
             if portal.only_opens and not (yield from self._is_plain_query(request, parsed, block)):
                 yield self._runner.done(request, WriteResult(Completion("BOUND", -1)), request.floor)
                 return
-            cursor = yield from self._open(request, parsed, block)
+            first = 0 if portal.only_opens else portal.max_rows or inf
+            cursor, notices = yield from self._open(request, parsed, block, first)
             if not portal.name and portal.name in self._cursors:
                 self._cursors.close(portal.name)
             self._cursors.check_free(portal.name)
@@ -102,7 +140,9 @@ class CursorControl:
             yield self._runner.done(request, WriteResult(Completion("PORTAL", -1)), request.floor)
             return
         cursor = self._cursors.find(portal.name)
-        run = _fetched(cursor, FetchFrom.HERE, portal.max_rows or None, "PORTAL")
+        count = portal.max_rows or None
+        notices += yield from compute(self._runner, cursor, cursor.missing(FetchFrom.HERE, count))
+        run = _fetched(cursor, FetchFrom.HERE, count, "PORTAL", notices)
         yield from self._runner.send(request, request.floor, cursor.columns, run)
 
     def _is_plain_query(
@@ -114,10 +154,29 @@ class CursorControl:
         return self._runner.only_reads(request, parsed, (yield from self._runner.opened(block)).transaction)
 
 
-def _fetched(cursor: Cursor, start: FetchFrom, count: int | None, command: str) -> Execution:
+def compute(runner: Runner, cursor: Cursor, count: float) -> Steps[Notices]:
+    """If the cursor computes its rows in portions, add so many to it, in a statement of the open transaction."""
+    query, block = cursor.query, runner.data.block
+    if query is None or block is None or not count:
+        return ()
+
+    def work(transaction: Transaction) -> Collected:
+        return Collected.of(query.portion(count, runner.context(transaction, (), block.now)), ())
+
+    try:
+        result = yield from runner.locked((yield from runner.opened(block)), work)
+        query.advance()
+        cursor.add(result.batches)
+    except BaseException:
+        cursor.fail()
+        raise
+    return result.completion.notices
+
+
+def _fetched(cursor: Cursor, start: FetchFrom, count: int | None, command: str, notices: Notices) -> Execution:
     rows = 0
     for batch in cursor.fetch(start, count):
         rows += len(batch)
         if command != "MOVE":
             yield [row[:-1] for row in batch] if cursor.has_keys else batch
-    return Completion(f"{command} {rows}", rows)
+    return Completion(f"{command} {rows}", rows, notices=notices)

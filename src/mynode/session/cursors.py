@@ -2,7 +2,7 @@
 
 A cursor is a query that is suspended between two portions. It sees the data as of its declaration, without later writes
 of its transaction. Its memory is charged to its session, so it can be closed, with its transaction, when the node runs
-out of memory.
+out of memory. A query with locks or effects is a `SuspendedQuery`, whose rows `compute` adds before they are fetched.
 
     rows of the query      1  2  3  4  5  6  7  8 …
     read from the query    ├────────────────┤         in batches
@@ -22,15 +22,14 @@ from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     DuplicateCursorError,
-    FeatureNotSupportedError,
     InvalidCursorNameError,
     PrerequisiteStateError,
 )
 from mynode.session.api import ColumnInfo, Row
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, Memory
+from mynode.sql.execution.cursors import SuspendedQuery
 from mynode.sql.execution.spool import Spool
-from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax.ast import DeclareCursor, FetchFrom
 
 KEPT_UNASKED_BYTES: Final = 1 * MIB
@@ -41,7 +40,7 @@ class Cursor:
     """One open cursor.
 
     Args:
-        run: the running query.
+        run: the running query, or one that computes its rows in portions.
         memory: the memory of the query, which also counts the kept rows.
 
     Attributes:
@@ -49,6 +48,7 @@ class Cursor:
         holds: WITH HOLD: it must survive its transaction, for which `keep_all` reads all rows at COMMIT.
         scrolls: whether FETCH can go backwards; None: as long as this costs little memory.
         has_keys: its rows have a last value beyond `columns`; see `ast.Query.with_keys`.
+        query: the query, if it computes its rows in portions and has more of them.
 
     Invariants: rows are numbered from 1. `_kept` contains the rows after number `_passed` that were read from the
     query. The position is 0 before the first row, and the number of rows + 1 after the last.
@@ -64,14 +64,16 @@ class Cursor:
         "columns",
         "has_keys",
         "holds",
+        "query",
         "scrolls",
     )
 
-    def __init__(self, run: Execution, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
+    def __init__(self, run: Execution | SuspendedQuery | None, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
         self.columns = columns
         self.holds = self.has_keys = False
         self.scrolls: bool | None = False
-        self._run: Execution | None = run
+        self.query = run if isinstance(run, SuspendedQuery) and not run.is_done else None
+        self._run = None if isinstance(run, SuspendedQuery) else run
         self._memory = memory
         self._kept: Spool[Row] = Spool(memory)
         self._passed = 0
@@ -85,21 +87,49 @@ class Cursor:
 
     def close(self) -> None:
         """Free all memory, in a bounded time."""
-        run, self._run = self._run, None
+        run, self._run, self.query = self._run or self.query, None, None
         if run is not None:
             run.close()
         self._kept.close()
 
     def end(self, why: MyNodeError) -> None:
         """The remaining rows can no longer be read, and FETCH raises `why`. If all rows are here, nothing changes."""
-        if self._run is not None:
+        if self._run is not None or self.query is not None:
             self.close()
             self._end = why
+
+    def fail(self) -> None:
+        """Its query has raised an error, and cannot go on."""
+        self.end(PrerequisiteStateError("the cursor cannot be run: its query has failed"))
 
     def keep_all(self) -> None:
         """Read all rows, so that the cursor no longer needs a view. Raises the errors of the query and of a `Spool`."""
         while self._take():
             pause_if_due()
+
+    @property
+    def needs_same_view(self) -> bool:
+        """Whether it will read more rows, and cannot tell if they are the same in a newer view."""
+        return self._run is not None
+
+    def add(self, batches: Iterable[list[Row]]) -> None:
+        """Append rows that were computed elsewhere, such as a final portion of `query`."""
+        for batch in batches:
+            self._kept.add(batch)
+        if self.query is not None and self.query.is_done:
+            self.query = None
+
+    def missing(self, start: FetchFrom, count: int | None) -> float:
+        """How many rows `query` must compute for this FETCH: none, a number, or `inf` for all."""
+        steps = inf if count is None else count
+        match start:
+            case FetchFrom.START:
+                last = steps if steps >= 0 else inf
+            case FetchFrom.HERE_BACK:
+                last = self._position - steps
+            case _:
+                last = self._position + steps
+        return 0 if self.query is None else max(0, last - self._passed - len(self._kept))
 
     def hide_keys(self) -> None:
         """The last column is that of `ast.Query.with_keys`."""
@@ -194,7 +224,7 @@ class Cursor:
             self._run = None
             return False
         except BaseException:
-            self.end(PrerequisiteStateError("the cursor cannot be run: its query has failed"))
+            self.fail()
             raise
         return True
 
@@ -245,6 +275,11 @@ class Cursors:
     def held_bytes(self) -> int:
         """The memory that all cursors use now."""
         return sum([cursor.held_bytes for cursor in self.by_name.values()]) if self.by_name else 0
+
+    @property
+    def need_same_view(self) -> bool:
+        """Whether one of them `needs_same_view`."""
+        return bool(self.by_name) and any(cursor.needs_same_view for cursor in self.by_name.values())
 
     def check_free(self, name: str) -> None:
         """Check that no cursor has this name. Raises `DuplicateCursorError`."""
@@ -307,12 +342,7 @@ class Cursors:
 
 
 def query_of(parsed: ParsedStatement, control: DeclareCursor, engine: SqlEngine) -> ParsedStatement:
-    """The query of a DECLARE. A plain one shares its plan with similar ones, whatever their cursors are called.
-
-    Raises `FeatureNotSupportedError` if the query changes a sequence, because cursors only read.
-    """
-    if calls_sequence(parsed.text, control.query):
-        raise FeatureNotSupportedError("cursors over nextval and setval are not supported")
+    """The query of a DECLARE. A plain one shares its plan with similar ones, whatever their cursors are called."""
     start = control.query_position - 1
     query = engine.parse(" " * start + parsed.text[start:])  # The spaces keep the positions of errors.
-    return query if query.is_read_only else replace(parsed, ast=control.query, is_read_only=True, control=None)
+    return query if query.is_read_only else replace(parsed, ast=control.query, is_read_only=False, control=None)

@@ -19,7 +19,7 @@ state that it knows.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Generator, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
@@ -48,7 +48,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary
 from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, SUPERUSER, Identity, use_identity
-from mynode.session.api import ColumnInfo, Completion, TransactionStatus
+from mynode.session.api import ColumnInfo, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
 from mynode.session.marks import Mark
@@ -85,6 +85,7 @@ from mynode.sql.binding.privileges import (
 )
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
 from mynode.sql.execution.context import Memory
+from mynode.sql.execution.cursors import SuspendedQuery
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.sql.syntax.ast import FetchFrom
@@ -355,22 +356,27 @@ class SessionData:
         return self.cursors.find(name).current_keys()
 
     def adopt_cursor(
-        self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]], position: int
-    ) -> None:
+        self,
+        name: str,
+        columns: Sequence[tuple[str, SqlType]],
+        rows: Iterator[list[Row]],
+        position: int,
+        rest: SuspendedQuery | None,
+        *,
+        has_keys: bool,
+    ) -> bool:
         """See `SessionSettings.adopt_cursor`. Raises `DuplicateCursorError`."""
         if self.block is None:
-            return
+            return False
         self.cursors.check_free(name)
-
-        def run() -> Generator[list[Row], None, Completion]:
-            yield from rows
-            return Completion("SELECT", -1)
-
-        cursor = Cursor(run(), tuple(starmap(ColumnInfo.of, columns)), Memory())
-        cursor.keep_all()
+        memory = Memory() if rest is None else rest.memory
+        cursor = Cursor(rest, tuple(starmap(ColumnInfo.of, columns)), memory)
+        cursor.add(rows)
+        cursor.has_keys = has_keys
         cursor.scrolls = True
         deque(cursor.fetch(FetchFrom.START, position), 0)
         self.cursors.add(name, cursor)
+        return True
 
     def discard_temporary(self) -> None:
         """Abandon the temporary tables. The sweeper drops them soon, but not before the transaction has committed."""

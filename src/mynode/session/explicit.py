@@ -15,6 +15,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping
 from functools import partial
+from math import inf
 from typing import Final, assert_never
 
 from mynode.base.sql_errors import (
@@ -28,6 +29,7 @@ from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten
 from mynode.mvcc.transaction import Transaction
 from mynode.session import copying
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
+from mynode.session.cursor_control import compute
 from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, refuse_as_of
@@ -187,6 +189,7 @@ class ExplicitTransactions:
         """Run what the transaction has put off, while its settings still hold. No entry of the COMMIT exists yet."""
         block.end_modes_since(0)
         for cursor in holding.values():
+            yield from compute(self._runner, cursor, inf)
             cursor.keep_all()
         self._data.cursors.end_transaction()  # They would keep the checks from moving to a newer view.
         if block.coordinator is not None and block.coordinator.transaction.writes:

@@ -177,7 +177,7 @@ class Runner:
             self.move_to(block, (yield from open_view(OpenFreshView())))
         elif not block.holds_view:
             block.see((yield from old_views.view_again(coordinator.transaction)))
-        coordinator.may_move = not (block.has_snapshot and self.data.cursors.by_name)
+        coordinator.may_move = not (block.has_snapshot and self.data.cursors.need_same_view)
         if self.data.advisory.is_granted:
             view = yield from self.data.advisory.view_of_grant()
             if coordinator.level is Level.SERIALIZABLE and not coordinator.keeps_view and coordinator.move_to(view):

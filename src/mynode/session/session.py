@@ -279,7 +279,7 @@ class Session:
         control, data = parsed.control, self.data
         block = data.block
         if (portal := request.portal) is not None and control is None:
-            is_query = block is not None and isinstance(parsed.ast, ast.Query) and parsed.is_read_only
+            is_query = block is not None and isinstance(parsed.ast, ast.Query)
             if is_query or portal.goes_on or portal.only_opens:
                 return cursor_control.CursorControl(self._runner, self._engine).portal(request, parsed, portal)
         if control is not None:

@@ -37,7 +37,7 @@ from mynode.sql.binding.session_context import SessionContext, in_session, sessi
 from mynode.sql.binding.whole_types import deep
 from mynode.sql.build import StatementBuilder as Builder
 from mynode.sql.ddl.dependents import with_dependents
-from mynode.sql.execution import copied, literal_casts, variants
+from mynode.sql.execution import copied, cursors, literal_casts, variants
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
@@ -54,6 +54,7 @@ from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
+from mynode.sql.planning.cursors import cursor_parts
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
@@ -103,6 +104,7 @@ class Planned(Frozen):
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
         as_values, copies_at_end, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
+        runs_in_portions: likewise.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them: with domains and modifiers.
@@ -132,6 +134,7 @@ class Planned(Frozen):
     as_values: Callable[[Row], Row] | None
     literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
     needs_types: bool
+    runs_in_portions: bool
 
 
 class _Candidate(NamedTuple):
@@ -208,6 +211,9 @@ def plan_statement(
         if tests:
             knowledge.is_used = True  # by the variants
             execute = variants.by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
+        if parts := cursor_parts(bound.input) if isinstance(bound, plan.Select) else None:
+            build_source = partial(_again, knowledge=knowledge, variant=variant, has_arrays=has_arrays)
+            execute = cursors.in_portions(execute, parts, _plan_columns(node), build_source)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if empty := [table for table in tables.used.values() if not table.is_populated]:
@@ -282,6 +288,7 @@ def plan_statement(
         as_values=_for_columns(wholes, lambda whole: for_parts(whole, reader)),
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
+        runs_in_portions=parts is not None,
     )
 
 

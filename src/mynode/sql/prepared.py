@@ -24,7 +24,8 @@ from mynode.sql.binding.parameters import (
 )
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.execution import copied
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, Memory
+from mynode.sql.execution.cursors import SuspendedQuery
 from mynode.sql.planned import Planned
 from mynode.sql.syntax.similar import General
 from mynode.values.types import Row, python_types
@@ -48,6 +49,7 @@ class PreparedStatement:
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         reaches_further: whether it finds more tables while it runs: partitions, or those that its routines read.
         reliance: see `Planned`.
+        runs_in_portions: whether it is a query whose locks and effects can wait for FETCH; see `suspended`.
         signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
         table_ids: the ids of the tables that it uses.
         uses: see `LockNotes`.
@@ -80,6 +82,7 @@ class PreparedStatement:
         "needs_literals",
         "reaches_further",
         "reliance",
+        "runs_in_portions",
         "signature",
         "table_ids",
         "uses",
@@ -93,7 +96,7 @@ class PreparedStatement:
         self.column_types, self.as_values = planned.column_types, planned.as_values
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
         self.uses_routines, self.copies_at_end = planned.uses_routines, planned.copies_at_end
-        self.needs = planned.needs
+        self.needs, self.runs_in_portions = planned.needs, planned.runs_in_portions
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
@@ -149,6 +152,10 @@ class PreparedStatement:
             if identity() is not FIRST_IDENTITY:
                 transaction.get(ACCESS_CHANGED)  # so that it conflicts if the role loses a privilege meanwhile
         return self.run_again(context)
+
+    def suspended(self, parameters: Row, memory: Memory) -> SuspendedQuery:
+        """A query that `runs_in_portions`, for a cursor. Its later portions hold even if the catalog has changed."""
+        return SuspendedQuery(self.run, self.run_again, parameters, memory)
 
     def records(self, database: DatabaseId) -> tuple[bytes, ...]:
         """The keys that `run` adds to the read set of a transaction in this database, for the current user."""

@@ -155,3 +155,12 @@ def test_every_walk_goes_as_in_a_list(count: int, batch: int, walk: list[tuple[F
         given_rows = [row for rows in cursor.fetch(start, steps) for row in rows]
         assert given_rows == [(number,) for number in wanted if 1 <= number <= count]
         position = min(max(wanted[-1], 0), count + 1)
+
+
+def test_a_cursor_fetches_the_rest_at_once_when_it_has_too_many_rows_to_remember(session, monkeypatch) -> None:
+    monkeypatch.setattr("mynode.sql.execution.cursors.MAX_ROW_LOCKS", 2)
+    for sql in "CREATE SEQUENCE s", "BEGIN", "DECLARE c CURSOR FOR SELECT nextval('s') FROM t FOR UPDATE":
+        session.execute(sql)
+    assert (numbers(session, "FETCH 2 c"), numbers(session, "SELECT currval('s')")) == ([1, 2], [2])
+    assert (numbers(session, "FETCH c"), numbers(session, "SELECT currval('s')")) == ([3], [5])
+    assert numbers(session, "FETCH ALL c") == [4, 5]

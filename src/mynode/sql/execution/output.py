@@ -54,13 +54,14 @@ def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
     def run(context: ExecutionContext) -> Execution:
         count = size = 0
         waiting: list[Row] = []
+        enough = 1 if context.transaction.notes.reads_exactly else ROWS_PER_BATCH  # A cursor must not read ahead then.
         for batch in source(context):
             if waiting and len(waiting) + len(batch) > ROWS_PER_BATCH:
                 yield waiting
                 waiting, size = [], 0
             count += len(batch)
             waiting, size = waiting + batch if waiting else batch, size + _size(batch, long)
-            if len(waiting) >= ROWS_PER_BATCH or size >= BYTES_PER_BATCH:
+            if len(waiting) >= enough or size >= BYTES_PER_BATCH:
                 fits = len(waiting) <= ROWS_PER_BATCH and size < BYTES_PER_BATCH
                 yield from (waiting,) if fits else sized(waiting, long)
                 waiting, size = [], 0

@@ -105,9 +105,23 @@ class SessionSettings(Protocol):
         """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
 
     def adopt_cursor(
-        self, name: str, columns: Sequence[tuple[str, SqlType]], rows: Iterator[list[Row]], position: int
-    ) -> None:
-        """Let the client fetch these rows from a position on, in its transaction. Raises `DuplicateCursorError`."""
+        self,
+        name: str,
+        columns: Sequence[tuple[str, SqlType]],
+        rows: Iterator[list[Row]],
+        position: int,
+        rest: Any,
+        *,
+        has_keys: bool,
+    ) -> bool:
+        """Let the client fetch these rows from a position on, in its transaction. Returns whether it has one.
+
+        Raises `DuplicateCursorError`.
+
+        Args:
+            rest: the `execution.cursors.SuspendedQuery` that computes further rows, or None.
+            has_keys: the rows have a last value beyond `columns`; see `ast.Query.with_keys`.
+        """
 
     def begin_temporary(self, random: Random) -> None:
         """Give the session a schema for temporary objects."""

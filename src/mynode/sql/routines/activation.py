@@ -177,17 +177,20 @@ def with_routines(
         own_deferral = Deferral() if context.deferral is None else None
         context.deferral = context.deferral or own_deferral
         batches = KeptBatches()
-        with _reporting(activation), closing(running.events):
-            if is_query and not calls_writers:
-                completion = yield from execute(context)
-            else:  # No row leaves before the statement can no longer be run again.
-                completion = to_end(execute, context, running, batches)
-            if own_deferral is not None and own_deferral.has_notes:
-                own_deferral.settle(context, at_end=True)
-        for name, cursor in activation.cursors.items() if is_outermost else ():
-            if cursor.is_for_caller and context.settings is not None:
-                cursor.hand_over(name, context.settings)
-            cursor.close()
+        try:
+            with _reporting(activation), closing(running.events):
+                if is_query and not calls_writers:
+                    completion = yield from execute(context)
+                else:  # No row leaves before the statement can no longer be run again.
+                    completion = to_end(execute, context, running, batches)
+                if own_deferral is not None and own_deferral.has_notes:
+                    own_deferral.settle(context, at_end=True)
+            for name, cursor in activation.cursors.items() if is_outermost else ():
+                if cursor.is_for_caller and context.settings is not None:
+                    cursor.hand_over(name, context.settings)
+        finally:
+            for cursor in activation.cursors.values() if is_outermost else ():
+                cursor.close()
         yield from batches
         notices = activation.notices() if is_outermost else ()
         return replace(completion, notices=completion.notices + notices) if notices else completion

@@ -10,7 +10,9 @@ while the catalog, the role and the settings are the same. A call checks these w
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections import deque
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import replace as changed
 from functools import partial
 from operator import itemgetter
@@ -35,6 +37,7 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.engine import PreparedStatement, nested
 from mynode.sql.execution.context import ExecutionContext, Memory
+from mynode.sql.execution.cursors import SuspendedQuery
 from mynode.sql.functions.system import HAS_SET, refresh, settings_of
 from mynode.sql.plan.result import Completion
 from mynode.sql.routines import settings
@@ -50,6 +53,8 @@ if TYPE_CHECKING:
 
 Sink: TypeAlias = Callable[[list[Row], Sequence[str], Sequence[SqlType]], None]
 """Takes each batch of a statement's rows, with the names and types of its columns."""
+OPENS: Final = 0
+"""As `most`: a query is opened for a cursor, and computes its rows only when `Result.rest` is asked for them."""
 _ON_DATA: Final = ast.DataStatement | ast.Call
 
 
@@ -57,22 +62,43 @@ def _may_have_many_rows(statement: ast.Statement) -> TypeGuard[ast.Query]:
     return isinstance(statement, ast.Query) and statement.limit is None and not only_expression(statement)
 
 
+class OpenQuery(Frozen):
+    """The rest of a cursor's query.
+
+    Attributes:
+        compute: gives more rows to the `Sink`: so many if they have locks or effects, otherwise a batch. Returns
+            whether further rows may follow.
+        query: given if the rows have locks or effects.
+    """
+
+    compute: Callable[[float], bool]
+    close: Callable[[], object]
+    query: SuspendedQuery | None = None
+
+
 class Result(Frozen):
     """What a statement returned. `names` is empty unless it is a statement that returns rows.
 
     Attributes:
-        rows: at least the first two, unless they went into a `Sink`. For `ast.Query.with_keys`, they have a last value
-            beyond `names`.
+        rows: at least the first two, unless they went into a `Sink`.
+        has_keys: the rows have a last value beyond `names`; see `ast.Query.with_keys`.
+        rest: see `OPENS`. None if the statement has run to its end.
     """
 
     names: Sequence[str]
     types: Sequence[SqlType]
     rows: list[Row]
     completion: Completion
+    has_keys: bool = False
+    rest: OpenQuery | None = None
 
 
 def _run(
-    prepared: PreparedStatement, context: ExecutionContext, names: Sequence[str], most: int | None, into: Sink | None
+    prepared: PreparedStatement,
+    context: ExecutionContext,
+    names: Sequence[str],
+    most: int | None,
+    into: Sink | None,
 ) -> tuple[list[Row], Completion]:
     """Run a statement to its end, or until it has returned `most` rows. For the rows, see `Result`."""
     execution, rows = prepared.run(context), list[Row]()
@@ -89,6 +115,10 @@ def _run(
         return rows, ended.value
     execution.close()
     return rows, Completion("SELECT", len(rows))
+
+
+def _give(prepared: PreparedStatement, names: Sequence[str], into: Sink, batch: list[Row]) -> None:
+    into(batch if prepared.as_values is None else list(map(prepared.as_values, batch)), names, prepared.column_types)
 
 
 class _Found[T](Frozen):
@@ -237,12 +267,14 @@ class Frame:
         """Run a statement with the variables as parameters.
 
         Args:
-            most: a query may stop after this many rows.
+            most: a query may stop after this many rows. See also `OPENS`.
             into: takes all rows.
         """
         return self._execute(sql, tuple(self.values), self.types, self.tables, most, into)
 
-    def execute_text(self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Sink | None) -> Result:
+    def execute_text(
+        self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Sink | None, *, opens: bool = False
+    ) -> Result:
         """Run a statement that was put together at run time. It sees the arguments, but no variables.
 
         Without arguments, texts that differ only in their literals share a plan, as those of clients do.
@@ -255,7 +287,8 @@ class Frame:
                 plans.put((text, len(arguments)), len(text), sql)
         given = [*arguments, *((self.values[slot], self.types[slot]) for slot in self.tables.values())]
         tables = {name: slot for slot, name in enumerate(self.tables, len(arguments))}
-        return self._execute(sql, tuple([each for each, _ in given]), [each for _, each in given], tables, None, into)
+        values, types = tuple([each for each, _ in given]), [each for _, each in given]
+        return self._execute(sql, values, types, tables, OPENS if opens else None, into)
 
     def _has_general_form(self, sql: Sql) -> bool:
         """Lets the engine parse the statement, and tells whether it has seen similar ones."""
@@ -301,11 +334,17 @@ class Frame:
             self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
-            memory = Memory(self.activation.memory.held_bytes)
-            context = replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
+            context, rest = self._new_context(values), None
             names, column_types = [column.name for column in prepared.columns], prepared.column_types
-            run = partial(_run, prepared, context, names, most if isinstance(parsed.ast, ast.Query) else None, into)
-            rows, completion = self._with_locks(run, prepared) if prepared.uses or not prepared.is_read_only else run()
+            is_query = isinstance(parsed.ast, ast.Query)
+            if most == OPENS and into and is_query and (prepared.is_read_only or prepared.runs_in_portions):
+                rows, completion = list[Row](), Completion("SELECT", 0)
+                rest = self._opened(sql, prepared, context, partial(_give, prepared, names, into))
+            else:
+                most = most if most != OPENS and is_query else None
+                run = partial(_run, prepared, context, names, most, into)
+                has_locks = prepared.uses or not prepared.is_read_only
+                rows, completion = self._with_locks(run, prepared) if has_locks else run()
             for notice in completion.notices:
                 self.activation.notify(notice)
             if not is_data:
@@ -315,17 +354,68 @@ class Frame:
                 refresh(self.context)
                 self.context.forget_results()
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
-                return Result(names[:-1], column_types[:-1], rows, completion)
-            return Result(names, column_types, rows, completion)
+                return Result(names[:-1], column_types[:-1], rows, completion, has_keys=True, rest=rest)
+            return Result(names, column_types, rows, completion, rest=rest)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:
-            if error.context is None and not (sql.is_expression or is_bound(sql.text)):
-                error.context = f'SQL statement "{sql.text[:LONGEST_TEXT_SHOWN]}"\n{self.activation.stack()}'
-            error.position = None
+            self._note_place(error, sql)
             raise
         finally:
             transaction.postponed = postponed
+
+    def _new_context(self, values: Row) -> ExecutionContext:
+        memory = Memory(self.activation.memory.held_bytes)
+        return replace(self.context, parameters=values, memory=memory, outer={}, kept={}, held=[], measures={})
+
+    def _opened(
+        self, sql: Sql, prepared: PreparedStatement, context: ExecutionContext, give: Callable[[list[Row]], None]
+    ) -> OpenQuery:
+        """Begin the query of a cursor. It does not see what is written from now on."""
+        if not prepared.runs_in_portions:
+            context.transaction = context.transaction.at_present()
+            execution = self._with_locks(partial(prepared.run, context), prepared)
+
+            def read(_count: float) -> bool:
+                context.drop_recalled()
+                with self._resuming(sql):
+                    if (batch := next(execution, None)) is not None:
+                        give(batch)
+                return batch is not None
+
+            return OpenQuery(read, execution.close)
+        query = prepared.suspended(context.parameters, Memory())
+
+        def compute(count: float) -> bool:
+            own = self._new_context(())
+            with self._resuming(sql):
+                self._with_locks(lambda: deque(map(give, query.portion(count, own)), 0), prepared)
+            query.advance()
+            if HAS_SET in own.kept:
+                refresh(self.context)
+                self.context.forget_results()
+            return not query.is_done
+
+        compute(0)
+        return OpenQuery(compute, query.close, query)
+
+    @contextmanager
+    def _resuming(self, sql: Sql) -> Iterator[None]:
+        """For more rows of a statement that `_execute` has opened."""
+        transaction, self.context.kept = self.context.transaction, {}
+        postponed, transaction.postponed = transaction.postponed, None
+        try:
+            yield
+        except SqlError as error:
+            self._note_place(error, sql)
+            raise
+        finally:
+            transaction.postponed = postponed
+
+    def _note_place(self, error: SqlError, sql: Sql) -> None:
+        if error.context is None and not (sql.is_expression or is_bound(sql.text)):
+            error.context = f'SQL statement "{sql.text[:LONGEST_TEXT_SHOWN]}"\n{self.activation.stack()}'
+        error.position = None
 
     def _with_locks[T](self, run: Callable[[], T], prepared: PreparedStatement) -> T:
         """Run a statement that may write or lock, or that reads a table which LOCK TABLE can hold."""

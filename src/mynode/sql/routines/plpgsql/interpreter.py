@@ -11,6 +11,7 @@ from collections.abc import Callable, Mapping, Sequence
 from copy import copy
 from dataclasses import replace
 from itertools import count
+from math import inf
 from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError
@@ -36,7 +37,7 @@ from mynode.sql.routines import settings
 from mynode.sql.routines.data_types import TRIGGER, DataType, field_types
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.errors import RoutineError
-from mynode.sql.routines.frames import Frame, Result, Sink
+from mynode.sql.routines.frames import OPENS, Frame, Result, Sink
 from mynode.sql.routines.plpgsql import extra_checks, nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
 from mynode.sql.routines.plpgsql.cursors import Cursor
@@ -55,6 +56,9 @@ from mynode.values.text import format_text
 from mynode.values.types import BIGINT, BOOLEAN, BPCHAR, INET, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
+_FIRST_ROWS: Final = 10
+_LATER_ROWS: Final = 50
+"""A FOR over a query fetches so many rows at once, as in PostgreSQL, unless it could commit."""
 _SETS_FOUND: Final = ("SELECT", "INSERT", "UPDATE", "DELETE", "MERGE")
 
 
@@ -291,13 +295,17 @@ class Interpreter:
         items: Sequence[Any] | None,
         assign: Callable[[Variables, Any], object],
         resumed: nodes.RestOfLoop | None = None,
+        more: Callable[[], bool] = lambda: False,
     ) -> _Jump:
-        """Run the body once for each item, after `assign` has given it to the loop's variables."""
+        """Run the body once for each item, after `assign` has given it to the loop's variables.
+
+        When the items are used up, `more` may add some, and returns whether it has.
+        """
         frame, doing = self._frame, self._frame.doing
         done, body = (0, None) if resumed is None else (resumed.done, resumed.round)
         condition, jump = node.condition if isinstance(node, nodes.Loop) else None, None
         while body is not None or (
-            condition is None or self._is_true(condition) if items is None else done < len(items)
+            condition is None or self._is_true(condition) if items is None else done < len(items) or more()
         ):
             pause_if_due()
             if body is None:
@@ -343,19 +351,27 @@ class Interpreter:
             cursor = cursors[name := self._open(node.query)]
         else:
             name, cursor = None, self._cursor_for(node.query)
-        names, types, width = cursor.result.names, cursor.result.types, len(cursor.result.names)
+        names, types, width = cursor.names, cursor.types, len(cursor.names)
 
         def assign(variables: Variables, row: Row | None) -> None:
             if name is not None:
                 cursor.move("forward", 1)
             variables.assign_row(node.targets, row and row[:width], names, types)
 
+        def more() -> bool:
+            before = len(cursor.rows)
+            cursor.compute(before + (1 if is_exact else _LATER_ROWS if before else _FIRST_ROWS))
+            return len(cursor.rows) > before
+
+        session = self._frame.context.settings
+        is_exact = name is not None or (session is not None and session.segment is not None)
         cursor.is_in_loop, goes_on = True, False
         try:
-            if not cursor.rows:
+            if not more():
                 assign(self._variables, None)
-            return self._repeat(node, cursor.rows, assign)
+            return self._repeat(node, cursor.rows, assign, more=more)
         except Suspension:
+            cursor.compute(inf)
             goes_on = True  # Any later segment can run again, so the rows last until nothing refers to them.
             raise
         finally:
@@ -474,11 +490,14 @@ class Interpreter:
         result = Result((), (), [], Completion("", 0))
         statements = split_statements(text)
         for number, statement in enumerate(statements, 1):
-            result = frame.execute_text(statement, arguments, into if number == len(statements) else None)
+            is_last = number == len(statements)
+            result = frame.execute_text(
+                statement, arguments, into if is_last else None, opens=is_last and most == OPENS
+            )
         return result
 
-    def _query(self, query: nodes.Query, into: Sink) -> Result:
-        result = self._execute(query, into=into)
+    def _query(self, query: nodes.Query, into: Sink, most: int | None = None) -> Result:
+        result = self._execute(query, most=most, into=into)
         if not result.names and not result.completion.tag.startswith("SELECT"):
             raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
         return result
@@ -486,7 +505,7 @@ class Interpreter:
     def _cursor_for(self, query: nodes.Query) -> Cursor:
         spool: Spool[Row] = Spool(self._frame.activation.memory, loads=1)
         try:
-            return Cursor(self._query(query, lambda rows, _names, _types: spool.add(rows)), spool)
+            return Cursor(self._query(query, lambda rows, _names, _types: spool.add(rows), OPENS), spool)
         except BaseException:
             spool.close()
             raise
@@ -557,7 +576,8 @@ class Interpreter:
         for slot, argument in node.arguments:
             self._variables.assign(nodes.Target(slot), *frame.evaluate(argument))
         cursor = cursors[name] = self._cursor_for(node.query)
-        cursor.is_for_caller = REFCURSOR.oid in self._routine.types or not name.startswith("<unnamed portal ")
+        if REFCURSOR.oid in self._routine.types or not name.startswith("<unnamed portal "):
+            cursor.give_to_caller()
         frame.values[node.cursor] = name
         return name
 
@@ -579,7 +599,7 @@ class Interpreter:
         self._row_count = cursor.move(node.direction, by)
         self._set_found(self._row_count > 0)
         if node.targets:
-            self._variables.assign_row(node.targets, cursor.row, cursor.result.names, cursor.result.types)
+            self._variables.assign_row(node.targets, cursor.row, cursor.names, cursor.types)
 
     def _close(self, node: nodes.Close) -> None:
         self._cursor(node.cursor).close()

@@ -1,0 +1,85 @@
+"""A cursor locks a row when it fetches it, and has the effects of each row once, however often a FETCH has to run."""
+
+import pytest
+
+from tests.support.waiting import users
+
+TABLE = "CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t SELECT g, g FROM generate_series(1, 5) g"
+LEVELS = ["read committed", "repeatable read", "serializable"]
+FREE_ROWS = "SELECT id FROM t ORDER BY id FOR UPDATE SKIP LOCKED"
+
+
+def declare(query):
+    return "BEGIN", f"DECLARE c CURSOR FOR {query}"
+
+
+@pytest.mark.parametrize("level", LEVELS)
+async def test_workers_share_the_rows(nursery, autojump_clock, level):
+    work = "UPDATE t SET n = 0 WHERE CURRENT OF c"
+    async with users(nursery, *TABLE, level=level) as (_, (a, b, c)):
+        assert await a(*declare(FREE_ROWS), "FETCH c") == [1]
+        assert await b(*declare(FREE_ROWS), "FETCH 2 c") == [2, 3]
+        assert await a(work, "FETCH c") == [4]
+        assert await c(FREE_ROWS) == [5]
+        assert await b(work, "COMMIT") == []
+        assert await a(work, "FETCH ALL c") == [5]
+        assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [0, 2, 0, 0, 5]
+
+
+async def test_a_routine_locks_only_the_rows_that_it_fetches(nursery, autojump_clock):
+    body = "DECLARE c CURSOR FOR TABLE t FOR UPDATE; BEGIN OPEN c; MOVE 2 FROM c; END"
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        await a("BEGIN", f"DO $$ {body} $$")
+        assert await b(FREE_ROWS) == [3, 4, 5]
+
+
+async def test_read_committed_fetches_the_newest_version_of_the_rows_of_its_snapshot(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, c)):
+        assert await a(*declare("SELECT n FROM t WHERE n > 0 ORDER BY id FOR UPDATE"), "FETCH c") == [1]
+        await b("UPDATE t SET n = 20 WHERE id = 2", "DELETE FROM t WHERE id = 3", "INSERT INTO t VALUES (6, 6)")
+        assert await a("FETCH c") == [20]
+        await c("BEGIN", "UPDATE t SET n = 0 WHERE id = 4", "UPDATE t SET n = 50 WHERE id = 5")
+        waiting = await a.waits("FETCH ALL c")
+        await c("COMMIT")
+        assert await waiting.result() == [50]
+
+
+async def test_changed_rows_do_not_stretch_a_limit(nursery, autojump_clock):
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        assert await a(*declare("SELECT id FROM t ORDER BY n LIMIT 3 FOR UPDATE"), "FETCH 2 c") == [1, 2]
+        await b("UPDATE t SET n = id - 10 WHERE id > 2")
+        assert await a("FETCH ALL c") == [3]
+
+
+async def test_a_busy_or_changed_row_is_an_error_of_its_fetch(nursery, autojump_clock):
+    async with users(nursery, *TABLE, level="repeatable read") as (_, (a, b, c)):
+        await b("BEGIN", "UPDATE t SET n = 0 WHERE id = 2")
+        assert await a(*declare("SELECT id FROM t ORDER BY id FOR SHARE NOWAIT"), "FETCH c") == [1]
+        assert await c(*declare("SELECT id FROM t ORDER BY id FOR SHARE"), "FETCH c") == [1]
+        assert await a("FETCH c") == "55P03"
+        await b("COMMIT")
+        assert await c("FETCH c") == "40001"
+
+
+async def test_the_default_level_waits_and_goes_on_but_allows_no_write_skew(nursery, autojump_clock):
+    async with users(nursery, *TABLE, level="serializable") as (_, (a, b, _)):
+        await b("BEGIN", "UPDATE t SET n = 10 WHERE id = 1")
+        waiting = await a.waits(*declare("SELECT n FROM t WHERE n < 20 ORDER BY id FOR UPDATE"), "FETCH c")
+        await b("COMMIT")
+        assert await waiting.result() == [10]
+        assert await a("MOVE ALL c", "UPDATE t SET n = 0 WHERE id = 1") == []
+        assert await b("INSERT INTO t SELECT 6, n FROM t WHERE id = 1") == []
+        assert await a("COMMIT") == "40001"
+
+
+@pytest.mark.parametrize("level", ["read committed", "serializable"])
+async def test_a_fetch_that_has_waited_has_its_effects_once(nursery, autojump_clock, level):
+    total = "CREATE TABLE total AS SELECT 0 AS n"
+    add = "CREATE FUNCTION add(int) RETURNS int LANGUAGE sql AS 'UPDATE total SET n = n + $1 RETURNING n'"
+    async with users(nursery, *TABLE, total, add, level=level) as (_, (a, b, _)):
+        await b("BEGIN", "SELECT add(100)")
+        waiting = await a.waits(*declare("SELECT add(id) FROM t ORDER BY id"), "FETCH 2 c")
+        await b("COMMIT")
+        assert await waiting.result() == [101, 103]
+        assert await a("FETCH c") == [106]
+        assert await a("COMMIT", "TABLE total") == [106]
