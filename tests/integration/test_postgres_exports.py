@@ -106,13 +106,13 @@ async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatc
 
     for key, write in stored_values._WRITERS.items():
         monkeypatch.setitem(stored_values._WRITERS, key, partial(noting, key, write))
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", -1)
+    monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", -1)
     # A repeated text could end in a batch, which exports nothing. Whether it does depends on the machine's speed.
     monkeypatch.setattr("mynode.session.session.Session.if_short", lambda *_: None)
     async with connected(tmp_path, lends=True, buffer_bytes=2**20) as (_, client):
         for sql in SET_UP:
             assert b"SERROR" not in await answer(client, query(sql))
-        with patch("mynode.sql.execution.build.is_large", return_value=False):
+        with patch("mynode.sql.build.rows_in", return_value=-1):
             expected = [await answer(client, data) for data in WRITTEN + DECODED]
         assert not written
         assert not [each for each in expected if b"SERROR" in each]

@@ -6,8 +6,9 @@ import shutil
 
 import pytest
 
-from mynode.sql.execution.vectors import choice, scan
+from mynode.sql.execution.vectors import scan
 from mynode.sql.optimizer import fetch_late
+from mynode.sql.physical import vector_forms
 from mynode.sql.plan import queries
 from mynode.values.types import Row
 from tests.support.examples import IS_SOAK
@@ -39,7 +40,7 @@ def test_queries_on_large_tables_answer_as_in_postgresql(monkeypatch: pytest.Mon
     """In `make test`, the tables and the limits above which they count as large are smaller by the same factor."""
     divisor = 1 if IS_SOAK else 4
     for module, name in (
-        (choice, "LARGE_ROWS"),
+        (vector_forms, "LARGE_ROWS"),
         (queries, "UNKNOWN_ROWS"),
         (fetch_late, "_LEAST_ROWS"),
         (scan, "_DECODED_ROWS"),

@@ -11,7 +11,7 @@ from tests.support.sql_database import SqlDatabase
 @contextmanager
 def vectors_everywhere():
     """For the plans that are made in this block, and for their executions in it."""
-    with patch("mynode.sql.execution.vectors.choice.LARGE_ROWS", -1):
+    with patch("mynode.sql.physical.vector_forms.LARGE_ROWS", -1):
         yield
 
 

@@ -1,53 +1,144 @@
-"""Builds the function that executes a plan of any kind, from the parts in `execution` and `ddl`."""
+"""Lowers a plan of any kind to a physical plan, and builds the function that executes it."""
 
 from __future__ import annotations
 
-from typing import override
+from collections.abc import Callable, Iterable, Sequence
 
-from mynode.relation.catalog import relation_keys
+from mynode.relation.catalog import Catalog, relation_keys
 from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, search_path
+from mynode.relation.routines import Routine
+from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.ddl import build as ddl
 from mynode.sql.ddl.schema_changes import create_table_as, when_settled
-from mynode.sql.execution import analyze, carried, operators
+from mynode.sql.execution import analyze, copied, hedging, operators
 from mynode.sql.execution.build import Builder
-from mynode.sql.execution.context import Execute, ExecutionContext
-from mynode.sql.execution.output import select
+from mynode.sql.execution.changes import BulkInsert
+from mynode.sql.execution.context import Execute, ExecutionContext, Export, letting_go, typed_if_deep
+from mynode.sql.execution.output import long_ordinals, select
+from mynode.sql.execution.scan import ranges_of, rows_in
 from mynode.sql.optimizer.costs import estimates_of
-from mynode.sql.plan import explain
-from mynode.sql.plan.parts import nodes_read_whole
+from mynode.sql.optimizer.rewriting import tops_of
+from mynode.sql.physical import statements, vector_forms
+from mynode.sql.physical.demands import ALL_ROWS
+from mynode.sql.physical.explain import Explained, Explanation
+from mynode.sql.physical.lower_statements import StatementLowering
+from mynode.sql.physical.scans import lowered_scan
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import nodes, volatile_sources
 from mynode.values.types import Row
+lazy from mynode.sql.execution.vectors.export import exported
 
 
-class StatementBuilder(Builder):
-    """Adds the statements that are neither queries nor changes of rows."""
+class StatementBuilder:
+    """Makes the executable forms of one plan, which uses these tables and calls these routines.
 
-    __slots__ = ()
+    Args:
+        catalog: see `execution.build.Builder`.
 
-    @override
+    Attributes:
+        tables: access to the rows of each table, by name.
+    """
+
+    def __init__(self, tables: Iterable[TableRows], called: Sequence[Routine], catalog: Catalog | None) -> None:
+        self._builder = Builder(tables, catalog)
+        self.tables = self._builder.tables
+        calls_writers = any(routine.volatility == "v" for routine in called)
+        self._lowering = StatementLowering(self.tables, uses_routines=bool(called), calls_writers=calls_writers)
+
+    @property
+    def uses_routines(self) -> bool:
+        """After `statement`: whether the plan calls the user's functions or fires triggers."""
+        return self._lowering.uses_routines
+
+    def hedged(self, node: plan.Plan, knowledge: Knowledge, careful: Callable[[Knowledge], Execute]) -> Execute:
+        """Like `statement`, with a second plan if the first makes a bet (`optimizer.bets`) that it can give up."""
+        if not (knowledge.is_used and knowledge.can_restart) or isinstance(node, plan.Explain):
+            return self.statement(node)
+        top = tops_of(node)[0]
+        has_bets = any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(top))
+        # A page calls a volatile function in FROM for few rows, as in PostgreSQL. But no call may be repeated.
+        if not has_bets or self._lowering.calls_writers or volatile_sources(top):
+            return self.statement(node)
+        self._lowering.bets = top, knowledge
+        return hedging.hedged(self.statement(node), node, knowledge, careful)
+
     def statement(self, node: plan.Plan) -> Execute:
-        if isinstance(node, plan.DataPlan):
-            return super().statement(node)
+        """The function that executes the statement."""
+        if isinstance(node, plan.DataPlan | plan.SchemaPlan):
+            return self._built(self._lowered(node), self._lowering)
         match node:
-            case plan.CreateTableAs():
-                self._stored_whole.update(map(id, nodes_read_whole(node.input)))
-                self._carried = carried.carried_in(node.input, set())
-                return self._finished(when_settled(create_table_as(node, self.query(node.input))))
             case plan.Notify(channel, payload):
                 return operators.notifying(channel, payload)
             case plan.Compiled(execute):
-                self.uses_routines = True
+                self._lowering.uses_routines = True
                 return execute
             case plan.ShowTables():
                 return select(operators.value_rows(_shown_tables), [0], tag="SHOW")
-            case plan.Explain(options=options) if options.analyze:
-                self._measures = True
-                return analyze.analyzed(self.statement(node.plan), node, estimates_of(node))
             case plan.Explain():
-                lines = explain.explain(node, explain.Measures(estimates_of(node)))
-                return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
-        self.uses_routines |= ddl.fires_triggers(node)
+                return self._explain(node)
         return ddl.build(node)
+
+    def _lowered(self, node: plan.DataPlan | plan.SchemaPlan) -> Explained:
+        if isinstance(node, plan.DataPlan):
+            return self._lowering.statement(node)
+        return self._lowering.create_table_as(node) if isinstance(node, plan.CreateTableAs) else node
+
+    def _built(self, node: Explained, lowering: StatementLowering) -> Execute:
+        match node:
+            case statements.Select() | statements.Change() | statements.Merge() | statements.WithChanges():
+                execute = self._builder.statement(node)
+            case statements.CreateTableAs():
+                execute = when_settled(create_table_as(node.origin, self._builder.query(node.input)))
+            case _:
+                lowering.uses_routines |= ddl.fires_triggers(node)
+                execute = ddl.build(node)
+        execute = letting_go(execute) if lowering.keeps_rows else execute
+        return typed_if_deep(execute) if lowering.is_deep else execute
+
+    def _explain(self, node: plan.Explain) -> Execute:
+        explanation, uses_routines = Explanation(node.options, estimates_of(node)), self.uses_routines
+        statement = self._lowered(node.plan)
+        if not node.options.analyze:
+            self._lowering.uses_routines = uses_routines  # It fires no triggers.
+            lines = explanation.rows(statement)
+            return select(operators.value_rows(lambda _: lines), [0], tag="EXPLAIN")
+        self._builder.measures = True
+        execute = self._built(statement, self._lowering)
+        if isinstance(node.plan, plan.SchemaPlan):
+            execute = analyze.measured_statement(execute, statement)
+        return analyze.analyzed(execute, statement, explanation)
+
+    def insert_all(self, node: plan.Plan) -> BulkInsert | None:
+        """See `execution.build.Builder.insert_all`."""
+        return None if self.uses_routines else self._builder.insert_all(node)
+
+    def copy_all(self, node: plan.Plan) -> Execute | None:
+        """For the INSERT of a COPY: one statement for all the rows of parameters in `context.kept[copied.COPIED]`."""
+        if not isinstance(node, plan.Insert) or (row := copied.copied_row(node)) is None:
+            return None
+        calls_writers = self._lowering.calls_writers
+        lowering = StatementLowering(self.tables, uses_routines=self.uses_routines, calls_writers=calls_writers)
+        lowering.copied, lowering.is_interleaved = row, self.uses_routines or copied.has_subqueries(node)
+        return self._built(lowering.statement(node), lowering)
+
+    def export(self, node: plan.Plan) -> Callable[[ExecutionContext], Export | None] | None:
+        """For a query that only picks columns of a range of a table: a function that returns the rows as records.
+
+        It returns None for a range that is not worth loading numpy.
+        """
+        if not isinstance(node, plan.Select) or (picked := vector_forms.picked_columns(node.input)) is None:
+            return None
+        (scan, ordinals), long = picked, long_ordinals(node.input.columns)
+        rows = self.tables[scan.table.key]
+        ranges = ranges_of(lowered_scan(scan, ALL_ROWS), rows)
+
+        def run(context: ExecutionContext) -> Export | None:
+            transaction, keys = context.transaction.for_scan(), ranges(context)
+            is_worth_it = len(keys) == 1 and rows_in(transaction, keys) > vector_forms.LARGE_ROWS
+            return exported(rows, ordinals, long, transaction, keys[0]) if is_worth_it else None
+
+        return run
 
 
 def _shown_tables(context: ExecutionContext) -> list[Row]:

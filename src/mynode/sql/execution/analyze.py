@@ -1,23 +1,38 @@
-"""EXPLAIN ANALYZE: runs a statement and measures each of its operators."""
+"""EXPLAIN ANALYZE: runs the operators of a statement with a counter around each."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping, Sized
+from collections.abc import Iterator, Sized
+from dataclasses import replace
 
-from mynode.sql import plan
-from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Source, in_batches
-from mynode.sql.plan import explain
+from mynode.sql.execution.context import Execute, Execution, ExecutionContext, RowsOf, Source, in_batches
+from mynode.sql.physical.explain import Explained, Explanation, Summary
+from mynode.sql.physical.nodes import Node
+from mynode.sql.physical.shown import Measure
 from mynode.sql.plan.result import Completion
+from mynode.values.types import Row
 
 
-def measured[B: Sized](source: Source[B], node: plan.QueryNode) -> Source[B]:
+def measure_of(node: object, context: ExecutionContext) -> Measure:
+    """The figures of a physical node or statement in this execution."""
+    return context.measures.setdefault(id(node), Measure())
+
+
+def note(node: Node, label: str, count: int, context: ExecutionContext) -> None:
+    """Let EXPLAIN ANALYZE say what an operator did inside. Does nothing in other statements."""
+    if (measure := context.measures.get(id(node))) is not None:
+        measure.notes[label] += count
+
+
+def measured[B: Sized](source: Source[B], node: Node) -> Source[B]:
     """Yields the same rows, and records their number and time for the plan node."""
 
     def run(context: ExecutionContext) -> Iterator[B]:
-        measure = context.measures.setdefault(id(node), explain.Measure())
+        measure = measure_of(node, context)
         measure.loops += 1
         stopwatch = context.stopwatch
-        batches = source(context)
+        started_s, batches = stopwatch(), source(context)
+        measure.seconds += stopwatch() - started_s
         while True:
             started_s = stopwatch()
             batch = next(batches, None)
@@ -30,7 +45,29 @@ def measured[B: Sized](source: Source[B], node: plan.QueryNode) -> Source[B]:
     return run
 
 
-def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, explain.Estimate]) -> Execute:
+def measured_at_once(source: RowsOf, node: Node) -> RowsOf:
+    """Like `measured`, for an operator that returns its rows at once."""
+    batches = measured(lambda context: iter([source(context)]), node)
+
+    def rows_of(context: ExecutionContext) -> list[Row]:
+        return next(batches(context))
+
+    return rows_of
+
+
+def measured_statement(execute: Execute, statement: Explained) -> Execute:
+    """Like `measured`, for the rows that a statement changes."""
+
+    def run(context: ExecutionContext) -> Execution:
+        started_s = context.stopwatch()
+        completion = yield from execute(context)
+        context.measures[id(statement)] = Measure(max(0, completion.rows_affected), 1, context.stopwatch() - started_s)
+        return completion
+
+    return run
+
+
+def analyzed(execute: Execute, statement: Explained, explanation: Explanation) -> Execute:
     """Runs the statement to its end, including its writes, and returns the plan with the measurements."""
 
     def run(context: ExecutionContext) -> Execution:
@@ -46,11 +83,8 @@ def analyzed(execute: Execute, node: plan.Explain, estimates: Mapping[int, expla
             new_keys, new_ranges = _read_set_size(context)
         finally:
             transaction.record_reads, transaction.records_searches = recorded_before
-        if not isinstance(node.plan, plan.Select):
-            context.measures[id(node.plan)] = explain.Measure(max(0, completion.rows_affected), 1, seconds)
         read = f"{_counted(new_keys - keys, 'key')}, {_counted(new_ranges - ranges, 'range')}"
-        measures = explain.Measures(estimates, context.measures)
-        yield from in_batches(explain.explain(node, measures, explain.Summary(read, seconds)))
+        yield from in_batches(replace(explanation, measures=context.measures).rows(statement, Summary(read, seconds)))
         return Completion("EXPLAIN", completion.rows_affected)
 
     return run

@@ -33,7 +33,7 @@ from mynode.sql.execution.deferral import Deferral
 from mynode.sql.execution.work_memory import allowance
 from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.system import SessionSettings, settings_of
-from mynode.sql.plan import explain
+from mynode.sql.physical.shown import Measure
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
@@ -181,7 +181,7 @@ class ExecutionContext(Struct):
     numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
     kept: dict[object, Any] = field(default_factory=dict)
     held: list[list[Row] | dict[Any, list[Row]] | Closable] = field(default_factory=list)
-    measures: dict[int, explain.Measure] = field(default_factory=dict)
+    measures: dict[int, Measure] = field(default_factory=dict)
     stopwatch: Callable[[], float] = perf_counter
     settings: SessionSettings | None = None
     deferral: Deferral | None = None

@@ -8,7 +8,7 @@ If routines or sub-queries could tell its requests apart, all its rows are one e
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.base.copy_errors import with_copied_row
@@ -19,7 +19,7 @@ from mynode.sql.execution import numbered_rows
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.spool import Spool
-from mynode.sql.plan.expressions import ParameterValue, walk
+from mynode.sql.plan.expressions import Expression, ParameterValue, walk
 from mynode.sql.plan.parts import expressions
 from mynode.values.types import Row
 
@@ -54,9 +54,8 @@ def copied_row(node: plan.Plan) -> plan.ValueRows | None:
     return source if isinstance(source, plan.ValueRows) and len(source.rows) == 1 else None
 
 
-def copied_rows(row: plan.ValueRows, *, one_by_one: bool) -> Batches:
+def copied_rows(values: Sequence[Expression], *, one_by_one: bool) -> Batches:
     """The operator that computes this row for each row of parameters."""
-    (values,) = row.rows
     compute = Compiler(recalls=False).row_for_each(values)
     compute_all = numbered_rows.for_parameters(values, compute)
 

@@ -14,19 +14,21 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import closing
 from functools import cache
-from typing import Final
+from typing import TYPE_CHECKING, Final
 
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext
 from mynode.sql.execution.operators import gathered
-from mynode.sql.execution.scan import Sieve
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import inputs
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
+
+if TYPE_CHECKING:
+    from mynode.sql.execution.scan import Sieve
 
 _CAREFUL_RUNS: Final = 15
 _NARROW: Final = 0.2

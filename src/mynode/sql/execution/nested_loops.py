@@ -29,6 +29,7 @@ from mynode.sql.execution.runtime import members
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.patterns import ilike, like, required_run
 from mynode.sql.optimizer.rewriting import column_for
+from mynode.sql.physical import nodes as physical
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -79,7 +80,7 @@ _MEMBERS: Final = Function("members", (RECORD,), RECORD, _members)
 _HAS_MEMBER: Final = Function("has_member", (RECORD, RECORD), BOOLEAN, contains, inline="({1} in {0})")
 
 
-def matching(node: plan.Join, plain: Match, unconditional: Callable[[], Match]) -> Match:
+def matching(node: physical.HashJoin, plain: Match, unconditional: Callable[[], Match]) -> Match:
     """For an inner, left, semi or anti join with a condition.
 
     Args:
@@ -131,7 +132,7 @@ class _Side:
 
 
 class _Loop:
-    def __init__(self, node: plan.Join, condition: Expression) -> None:
+    def __init__(self, node: physical.HashJoin, condition: Expression) -> None:
         self._kind = node.kind
         self._left, self._right = left, right = _Side(node.left.columns), _Side(node.right.columns)
         first, *guarded = conjuncts(condition)

@@ -9,7 +9,6 @@ from typing import Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidLimitError, InvalidOffsetError
-from mynode.sql import plan
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import (
@@ -28,6 +27,7 @@ from mynode.sql.execution.context import Batches, Execute, ExecutionContext, Row
 from mynode.sql.execution.spool import Spool
 from mynode.sql.functions.backends import notify
 from mynode.sql.functions.sequences import with_last_value
+from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 lazy from mynode.sql.large_objects import api as large_objects
@@ -44,12 +44,12 @@ def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
 
 
 def behind[T](
-    barrier: plan.Barrier, run: Callable[[ExecutionContext], Iterator[T]]
+    conditions: Sequence[Expression], values: Sequence[Expression], run: Callable[[ExecutionContext], Iterator[T]]
 ) -> Callable[[ExecutionContext], Iterator[T]]:
-    """The operator of a barrier, given that of its input."""
-    if not (barrier.first or barrier.guards):
+    """The operator of a barrier with these guards and first values, given that of its input."""
+    if not (conditions or values):
         return run
-    guards, first = [Compiler().values((guard,)) for guard in barrier.guards], Compiler().values(barrier.first)
+    guards, first = [Compiler().values((guard,)) for guard in conditions], Compiler().values(values)
 
     def checked(context: ExecutionContext) -> Iterator[T]:
         if not all(guard(context)[0] for guard in guards):

@@ -26,7 +26,7 @@ RowCheck: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[Row]]
 Raises `NotNullViolationError`, `CheckViolationError`, or the error of an expression.
 """
 _CARRIED: Final[tuple[type, ...]] = Ext, list
-"""The types of values that a scan has not decoded fully; see `carried`."""
+"""The types of values that a scan has not decoded fully; see `physical.nodes.Scan.passed`."""
 
 
 def row_check(rules: plan.RowRules, guard: RowCheck | None = None) -> RowCheck:

@@ -1,58 +1,59 @@
-"""Operators that read a table: the whole table, a range of an access path, or the rows with given keys."""
+"""The operator of a `physical.nodes.Scan`. It reads a whole path, some of its ranges, or the rows with given keys."""
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from functools import partial
-from itertools import chain, compress, islice
+from dataclasses import replace
+from functools import cache, partial
+from itertools import chain, compress, islice, starmap
 from operator import add, length_hint
-from typing import Final, TypeAlias
+from typing import Final, TypeAlias, assert_never
 
 from mynode.base import intake
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import ROWS_PER_BATCH
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run, Search
 from mynode.mvcc.transaction import Item, Transaction, runs_of
-from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import KeySet
-from mynode.relation import covering
+from mynode.relation import covering, needles
 from mynode.relation.covering import FromEntries
+from mynode.relation.grids import ANY, Cuts, Grid
 from mynode.relation.keys import ABOVE
 from mynode.relation.paths import ADDRESS, AccessPath, Bound, KeyEncoder, KeyLimits, check_deleted
 from mynode.relation.records import record_decoder, scan_decoder
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import KeyColumn, Table
 from mynode.sql import plan
+from mynode.sql.execution import hedging
+from mynode.sql.execution.analyze import note
+from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
-from mynode.sql.plan.expressions import Expression
+from mynode.sql.execution.sort import rows_wanted
+from mynode.sql.physical import vector_forms
+from mynode.sql.physical.demands import FIRST_LOOKUPS
+from mynode.sql.physical.nodes import FirstBatch, Prefilter, Reads, Scan, TableAccess
+from mynode.sql.plan.expressions import Constant, Expression
+from mynode.values.key_codec import column_encoder
 from mynode.values.types import Row, Value
+lazy from mynode.sql.inverted import api as inverted
 
 Limits: TypeAlias = Callable[[ExecutionContext], KeyLimits]
 Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
 """They are in ascending order, apart from each other, and not empty."""
 Keys: TypeAlias = Callable[[ExecutionContext], Sequence[Row]]
 FirstRows: TypeAlias = Callable[[ExecutionContext], int]
-"""The size of a scan's first batch; 0 for the usual one. See `read_ahead`."""
+"""The size of a scan's first batch; 0 for the usual one."""
 Sieve: TypeAlias = Callable[[Sequence[Row], ExecutionContext], Sequence[int]]
 """The positions of the rows that the filter above a scan may accept. It has no effects."""
 
-Begun: TypeAlias = ReadView | Transaction
-"""What a scan saw when it began: a view, or the transaction with its own writes until then."""
-Relief: TypeAlias = Callable[[Begun, KeyLimits, Run, "Given", ExecutionContext], Iterator[Run] | None]
-"""Gets the rest of a long scan's range, and its last run. See `long_scans`."""
-
-_LONG_ROWS: Final = 5_000
-"""A scan asks for `Relief` after every so many rows."""
 _FIRST_STEP: Final = 16
 """The size of the first batch. Each later batch doubles in size, so that a LIMIT reads few unused rows."""
-FIRST_LOOKUPS: Final = 7
-"""Likewise for the rows of an index. Their batches grow more slowly, because each row costs as much as a batch."""
-FEW_IN_LEAF: Final = 16
-"""Taking up to so many rows from a leaf one by one is faster than starting a scan."""
 _MANY_LOOKUPS: Final = 48
-"""If the plan reads all rows. A cursor or SELECT INTO can still stop early."""
+"""The first batch of an index scan, if the plan reads all rows. A cursor or SELECT INTO can still stop early."""
 _FEW_RUNS: Final = 16
 """From so many runs on, which is a few thousand entries, a direct scan sorts them."""
 
@@ -68,11 +69,11 @@ class Given(Frozen):
         from_entries: makes them from what the path has, for a scan that is index-only or needs no columns.
         is_read_whole: the plan reads all rows, so even the first batch is full.
         sieve: for locked rows; see `_sifted`.
-        search: see `needles`.
-        relief: see `long_scans`.
-        is_direct: see `change_inputs`. The order of the rows does not matter then.
+        search: tells which leaves can have the values of the prefilter; see `relation.needles`.
+        is_direct: see `physical.nodes.Scan.in_any_order`.
     """
 
+    node: Scan
     reverse: bool
     with_key: bool
     is_locked: bool
@@ -83,7 +84,6 @@ class Given(Frozen):
     first_rows: FirstRows
     sieve: Sieve | None = None
     search: Callable[[ExecutionContext], Search | None] | None = None
-    relief: Relief | None = None
     is_direct: bool = False
 
     def reads_exactly(self, transaction: Transaction) -> bool:
@@ -106,16 +106,126 @@ def without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:
     return [()] * len(keys)
 
 
-def decoder_of(node: plan.Scan, encoded: Set[int]) -> Decoder:
-    """It need not decode the columns at these ordinals. A scan without keys changes no row, so it may drop some."""
-    return scan_decoder(node.table, encoded, node.unused if node.key is None else frozenset())
+def first_rows(batch: FirstBatch | None) -> FirstRows:
+    """The size of the first batch in each execution."""
+    if batch is None:
+        return usual_first_rows
+    if all(each is None or isinstance(each, Constant) for each in batch.counts):
+        counts = tuple(each.value if isinstance(each, Constant) else None for each in batch.counts)
+        size = min(rows_wanted(counts) or 0, batch.most)
+        return lambda _: size
+    numbers = Compiler().row_counts(*batch.counts)
+    return lambda context: min(rows_wanted(numbers(context)) or 0, batch.most)
 
 
-def without_records(node: plan.Scan) -> FromEntries | None:
+def decoder_of(node: Scan) -> Decoder:
+    """A scan without keys changes no row, so it may drop the columns that it neither decodes nor passes on."""
+    encoded = frozenset(range(len(node.table_columns))) - node.decoded
+    return scan_decoder(node.table, encoded, encoded - node.passed if node.key is None else frozenset())
+
+
+def without_records(node: Scan) -> FromEntries | None:
     """How the scan makes rows, if it need not decode their records."""
-    if node.bare:
-        return without_columns
-    return covering.from_entries(node.table, node.path, node.used) if node.path and node.is_index_only else None
+    if node.reads is Reads.ENTRIES and node.path is not None:
+        return covering.from_entries(node.table, node.path, {*node.decoded, *node.passed})
+    return without_columns if node.reads is Reads.NOTHING else None
+
+
+def _given(node: Scan) -> Given:
+    prefilter = node.prefilter or Prefilter((), None)
+    test = prefilter.before_locks
+    return Given(
+        node,
+        reverse=node.reverse,
+        with_key=node.key is not None,
+        is_locked=node.is_locked,
+        fetches=node.reads is Reads.FETCHED_RECORDS,
+        from_entries=without_records(node),
+        decoder=decoder_of(node),
+        is_read_whole=node.is_read_whole,
+        first_rows=first_rows(node.first_batch),
+        sieve=None if test is None else Compiler(node.table_columns).positions(test),
+        search=_leaf_search(node.table, prefilter) if prefilter.values else None,
+        is_direct=node.in_any_order,
+    )
+
+
+def _leaf_search(table: Table, prefilter: Prefilter) -> Callable[[ExecutionContext], Search | None]:
+    wanted = cache(lambda: [(ordinal, Compiler().values(values)) for ordinal, values in prefilter.values])
+
+    def for_execution(context: ExecutionContext) -> Search | None:
+        try:
+            return needles.search(table, [(ordinal, compute(context)) for ordinal, compute in wanted()])
+        except SqlError:  # The filter raises it again, if a row gets as far as that value.
+            return None
+
+    return for_execution
+
+
+def scanned(node: Scan, rows: TableRows) -> Batches:
+    """The operator of the scan."""
+    logical, give = node.origin, _given(node)
+    if isinstance(logical, plan.Scan) and logical.stake is not None:
+        stake = hedging.Stake(logical.stake, logical.knowledge)
+        if give.sieve and give.fetches:
+            give = replace(give, sieve=stake.counting(give.sieve, logical.table_rows))
+        return stake.counted(_scanned(node, rows, give))
+    return _scanned(node, rows, give)
+
+
+def _scanned(node: Scan, rows: TableRows, give: Given) -> Batches:
+    if (path := node.path) is None:
+        table = scan(rows, whole((rows.low, rows.high)), give)
+        return table if node.search is None else inverted.searched(rows, node.columns, node.search, table, give)
+    match node.access:
+        case plan.FullScan():
+            return scan(rows, whole(path.limits), give)
+        case plan.KeyPoints(keys, null_ordinals):
+            values = Compiler().value_rows(keys)
+            return key_points(rows, path, values, len(keys[0]), null_ordinals, give, counts_few=node.has_few_per_key)
+        case plan.KeyRange():
+            return scan(rows, _limits(path, node.access), give)
+        case plan.KeyRanges():
+            return key_ranges(rows, ranges_of(node, rows), give)
+        case plan.KeyGrid():
+            return _skip_scan(rows, path, node.access, give)
+    assert_never(node.access)
+
+
+def single_row(node: Scan, rows: TableRows) -> RowsOf:
+    """The operator of a scan of one full key of a unique path. It returns at most one row."""
+    if node.path is None or not isinstance(node.access, plan.KeyPoints):
+        unreachable("the scan has a key")
+    key = Compiler().value_rows(node.access.keys)
+    encode, find = _key_encoder(rows, node.path), _finder(rows, node.path, _given(node))
+
+    def rows_of(context: ExecutionContext) -> list[Row]:
+        (values,) = key(context)
+        return [] if None in values else find(context.transaction, (encode(values),))
+
+    return rows_of
+
+
+def ranges_of(node: TableAccess, rows: TableRows) -> Ranges:
+    """The keys that a scan reads, if that is a whole path or `vector_forms.ranges_of` knows them."""
+    if node.path is None or isinstance(node.access, plan.FullScan):
+        return united([whole((rows.low, rows.high) if node.path is None else node.path.limits)])
+    if isinstance(points := node.access, plan.KeyPoints) and points.null_ordinals:
+        keys = Compiler().value_rows(points.keys)
+        wanted = _wanted(rows, node.path, keys, len(points.keys[0]), points.null_ordinals, reverse=False)
+        return lambda context: [(low, low + ABOVE) for low in wanted(context)]
+    return united([_limits(node.path, each) for each in vector_forms.ranges_of(node.access)])
+
+
+def rows_in(transaction: Transaction, ranges: Sequence[KeyLimits]) -> float:
+    """About how many keys these ranges have."""
+    return sum(starmap(transaction.view.tree.estimated_count, ranges))
+
+
+def _limits(path: AccessPath, access: plan.KeyRange) -> Limits:
+    given, limits = key_range(path, access)
+    values = Compiler().values(given)
+    return lambda context: limits(values(context))
 
 
 def scan(rows: TableRows, limits: Limits, give: Given) -> Batches:
@@ -136,20 +246,16 @@ def rows_between(
     transaction = context.transaction.for_scan(is_locked=give.is_locked)
     is_exact, sieve = give.reads_exactly(transaction), give.sieve
     if give.fetches and (give.is_read_whole or (is_exact and sieve)):
-        sift = [partial(_sifted_entries, rows, give.decoder, sieve, context)] if is_exact and sieve else []
+        sift = [partial(_sifted_entries, rows, give, sieve, context)] if is_exact and sieve else []
         first = 1 if is_exact else first or _MANY_LOOKUPS
         entries = transaction.scan_runs(low, high, reverse=give.reverse, first=first, longest=ROWS_PER_BATCH, sift=sift)
         return _batches(rows, _fetched(transaction, entries, give), give, transaction)
     if give.fetches or (is_exact and sieve is None):
         return rows_of(rows, transaction.scan(low, high, reverse=give.reverse), give, transaction, first)
     decoder = give.decoder
-    steps = [partial(_sifted, rows, sieve, context, is_exact)] if sieve else []
+    steps = [partial(_sifted, rows, give, sieve, context, is_exact)] if sieve else []
     if give.search and not transaction.notes.reads_exactly:  # SKIP LOCKED must see the rows that others hold.
         decoder = decoder.searching(partial(give.search, context))
-        has_written = bool(transaction.writes)  # Copying its writes would slow down a short range.
-        if give.relief and (not has_written or (low, high) == (rows.low, rows.high)):
-            begun = transaction.at_present() if has_written else transaction.view
-            steps.insert(0, partial(_relieved, give.relief, begun, (low, high), give, context))
     runs = transaction.scan_runs(
         low,
         high,
@@ -164,21 +270,8 @@ def rows_between(
     return _batches(rows, runs, give, transaction)
 
 
-def _relieved(
-    relief: Relief, begun: Begun, limits: KeyLimits, give: Given, context: ExecutionContext, runs: Iterator[Run]
-) -> Iterator[Run]:
-    count = 0
-    for run in runs:
-        yield run
-        if (count := count + len(run[1])) > _LONG_ROWS and run[0]:
-            count, rest = 0, (limits[0], run[0][-1]) if give.reverse else (run[0][-1] + b"\0", limits[1])
-            if others := relief(begun, rest, run, give, context):
-                yield from others
-                return
-
-
 def _sifted(
-    rows: TableRows, sieve: Sieve, context: ExecutionContext, is_exact: bool, runs: Iterator[Run]
+    rows: TableRows, give: Given, sieve: Sieve, context: ExecutionContext, is_exact: bool, runs: Iterator[Run]
 ) -> Iterator[Run]:
     """The rows that the sieve lets through; one at a time if `is_exact`.
 
@@ -187,7 +280,7 @@ def _sifted(
     right to let a row through.
     """
     for keys, values in runs:
-        found = _passing(rows, sieve, context, (keys, values), is_exact=is_exact)
+        found = _passing(rows, give, sieve, context, (keys, values), is_exact=is_exact)
         if is_exact:
             yield from (([keys[at]], [values[at]]) for at in found)
         elif len(found) == len(keys):
@@ -197,15 +290,15 @@ def _sifted(
 
 
 def _sifted_entries(
-    rows: TableRows, decoder: Decoder, sieve: Sieve, context: ExecutionContext, runs: Iterator[Run]
+    rows: TableRows, give: Given, sieve: Sieve, context: ExecutionContext, runs: Iterator[Run]
 ) -> Iterator[Run]:
     """Like `_sifted`, for the exact scan of an index. A dropped row counts as read once the scan has passed it."""
     transaction = context.transaction
     for entries, keys in runs:
         found: Sequence[int] = range(len(keys))
-        values = transaction.unrecorded().get_rows(keys, decoder) if len(keys) >= FIRST_LOOKUPS else []
+        values = transaction.unrecorded().get_rows(keys, give.decoder) if len(keys) >= FIRST_LOOKUPS else []
         if values and len(values) == len(keys) and None not in values:
-            found = _passing(rows, sieve, context, (keys, values), is_exact=True)
+            found = _passing(rows, give, sieve, context, (keys, values), is_exact=True)
         start = 0
         for at in found:
             transaction.rely_on(keys[start:at])
@@ -214,7 +307,9 @@ def _sifted_entries(
         transaction.rely_on(keys[start:])
 
 
-def _passing(rows: TableRows, sieve: Sieve, context: ExecutionContext, run: Run, *, is_exact: bool) -> Sequence[int]:
+def _passing(
+    rows: TableRows, give: Given, sieve: Sieve, context: ExecutionContext, run: Run, *, is_exact: bool
+) -> Sequence[int]:
     pause_if_due()
     (keys, values), notes = run, context.transaction.notes
     batch = rows.arrange(values) if rows.arrange else values
@@ -225,6 +320,7 @@ def _passing(rows: TableRows, sieve: Sieve, context: ExecutionContext, run: Run,
     for taken in (notes.busy, notes.claims) if notes.reads_exactly else ():
         if taken and not taken.isdisjoint(keys):  # Only the rows that SKIP LOCKED sees are spared validation.
             found = sorted({*found, *(at for at, key in enumerate(keys) if key in taken)})
+    note(give.node, "Rows Removed by Filter", len(keys) - len(found), context)
     return found
 
 
@@ -394,27 +490,10 @@ def key_points(
     return run
 
 
-def point_ranges(rows: TableRows, path: AccessPath, keys: Keys, width: int, null_ordinals: Sequence[int]) -> Ranges:
-    """The ranges that `key_points` reads."""
-    wanted = _wanted(rows, path, keys, width, null_ordinals, reverse=False)
-    return lambda context: [(low, low + ABOVE) for low in wanted(context)]
-
-
 def _entries_with(transaction: Transaction, prefixes: Iterable[bytes], *, reverse: bool, ahead: int) -> Iterator[Item]:
     for low in prefixes:
         pause_if_due()
         yield from transaction.items_in(low, low + ABOVE, reverse=reverse, ahead=ahead)
-
-
-def row_at(rows: TableRows, path: AccessPath, key: Keys, give: Given) -> RowsOf:
-    """The row with a full key of a unique path, as a list with at most one row."""
-    encode, find = _key_encoder(rows, path), _finder(rows, path, give)
-
-    def rows_of(context: ExecutionContext) -> list[Row]:
-        (values,) = key(context)
-        return [] if None in values else find(context.transaction, (encode(values),))
-
-    return rows_of
 
 
 def _key_encoder(rows: TableRows, path: AccessPath) -> KeyEncoder:
@@ -494,3 +573,42 @@ def _single_rows(
             yield find(context.transaction, rest if left == 1 else intake.one_batch(rest))
 
     return run
+
+
+def _skip_scan(rows: TableRows, path: AccessPath, access: plan.KeyGrid, give: Given) -> Batches:
+    """The rows of the grid, in its order."""
+    operands = Compiler().value_rows([(each,) for test in filter(None, access.tests) for each in test.operands])
+    counts = [len(test.operands) if test else 0 for test in access.tests]
+
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        values = (row[0] for row in operands(context))
+        tests = zip(path.columns, access.tests, counts, strict=False)
+        cuts = [_cuts(path, column, test, list(islice(values, count))) for column, test, count in tests]
+        if not all(cuts):
+            return
+        grid = Grid(path, cuts, access.listed, access.merged, access.distinct)
+        transaction = context.transaction.for_scan(is_locked=give.is_locked)
+        if grid.is_plain:
+            for _, (low, high) in with_pauses(grid.ranges(reverse=give.reverse)):
+                yield from rows_between(rows, low, high, give, context)
+        else:
+            items = grid.items(transaction, reverse=give.reverse, is_exact=give.reads_exactly(transaction))
+            yield from rows_of(rows, items, give, transaction, give.first_rows(context))
+
+    return run
+
+
+def _cuts(path: AccessPath, column: KeyColumn, test: plan.KeyTest | None, values: Sequence[Value]) -> Cuts:
+    """Empty if no value passes the test."""
+    if test is None:
+        return ANY
+    if test.values:
+        encode = column_encoder(descending=column.descending, nulls_first=column.nulls_first)
+        keys = sorted({encode(value) for value in with_pauses(values) if value is not None or test.is_null})
+        return [cut for key in keys for cut in (key, key + ABOVE)]
+    if any(value is None for value in values):
+        return ()
+    ends = iter(values)
+    low, high = (None if bound is None else Bound(next(ends), bound.inclusive) for bound in (test.low, test.high))
+    start, end = path.between(b"", column, low, high)
+    return (start, end) if start < end else ()

@@ -26,7 +26,6 @@ from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due
-from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler, KeysFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.partitions import Partitions, fan_out
@@ -61,11 +60,6 @@ def sort_passes(keys: Sequence[SortKey], columns: Sequence[PlanColumn]) -> list[
         return SortPass(Compiler(columns).sort_keys(key.value, nulls_are), key.descending)
 
     return [sort_pass(key) for key in reversed(keys)]
-
-
-def limits_of(node: plan.Sort) -> Callable[[ExecutionContext], Row] | None:
-    """The `first` of `sorted_rows`."""
-    return node.first and Compiler().row_counts(*node.first)
 
 
 def sorted_rows(

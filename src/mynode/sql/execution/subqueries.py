@@ -26,6 +26,7 @@ from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.runtime import Deferred, Unasked
 from mynode.sql.execution.spilled_set import SpilledSet
 from mynode.sql.execution.spool import Spool
+from mynode.sql.physical import nodes as physical
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.parts import outer_columns
 from mynode.values.compare import exact, has_equal_forms
@@ -332,7 +333,7 @@ def _first_rows(subquery: Batches, most: int, context: ExecutionContext) -> list
     return found
 
 
-def on_demand(node: plan.InitPlan, source: Batches, result: Batches) -> Batches:
+def on_demand(node: physical.InitPlan, source: Batches, result: Batches) -> Batches:
     """The rows of the source, which can call the node's function. That runs `result` if the outer row is new."""
     ids = [column.id for column in node.outer]
     has_operand = len(node.function.parameters) > len(ids)

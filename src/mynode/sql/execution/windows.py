@@ -27,7 +27,6 @@ from mynode.base import intake
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import MOST_AT_ONCE, between_pauses, empty, pause_if_due, with_pauses
-from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.frames import BoundStep, FrameStep, OrderedValue, Rows, frame_ends, frames
@@ -98,12 +97,12 @@ def _step(call: WindowCall, columns: Sequence[PlanColumn]) -> WindowStep:
     return WindowStep(call.function, arguments, FrameStep(frame.mode, start, end, frame.exclusion, ordered))
 
 
-def windowed(node: plan.Windowed, source: Batches) -> Batches:
+def windowed(calls: Sequence[WindowCall], columns: Sequence[PlanColumn], source: Batches) -> Batches:
     """Each row of the source, followed by the results of the window functions."""
-    columns, window = node.input.columns, node.calls[0].window
+    window = calls[0].window
     partition_of = Compiler(columns).keys(window.partition)
     peers_of = Compiler(columns).keys([key.value for key in window.order])
-    steps = [_step(call, columns) for call in node.calls]
+    steps = [_step(call, columns) for call in calls]
 
     def results(held: Rows) -> Iterator[Row]:
         columns = [

@@ -14,7 +14,7 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from dataclasses import replace
-from typing import Final, TypeAlias
+from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
@@ -29,25 +29,23 @@ from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionC
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.execution.recursion import FoundRows
 from mynode.sql.optimizer.rewriting import tops_of
-from mynode.sql.plan import explain
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.parts import assigned_by, outer_columns
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row
 lazy from mynode.sql.routines import api as routines
 
-Step: TypeAlias = tuple[int, Execute]
-"""A change, and the `id()` of its plan node."""
-
 _CLAIMED: Final = "claimed"
 """The key in `ExecutionContext.kept` for the sets of keys that `claim` was given."""
 
 
-def with_changes(node: plan.WithChanges, changes: Sequence[Step], statement: Step, *, uses_routines: bool) -> Execute:
+def with_changes(
+    node: plan.WithChanges, changes: Sequence[Execute], statement: Execute, *, uses_routines: bool
+) -> Execute:
     """Runs the changes and the main statement, and returns the rows of the latter. A query streams, so it runs last."""
     is_query = isinstance(node.statement, plan.Select)
     turns = _turns(node) if uses_routines else {each.returned: 0 for each in node.changes}
-    by_turn: dict[int, list[tuple[plan.CommonChange, Step]]] = {0: []}
+    by_turn: dict[int, list[tuple[plan.CommonChange, Execute]]] = {0: []}
     for each, step in sorted(zip(node.changes, changes, strict=True), key=lambda pair: turns[pair[0].returned]):
         by_turn.setdefault(turns[each.returned], []).append((each, step))
 
@@ -67,7 +65,7 @@ def with_changes(node: plan.WithChanges, changes: Sequence[Step], statement: Ste
                 if not (turn or is_query):
                     returned, completion = _finished(statement, context)
         if is_query:
-            return (yield from statement[1](context.before_statement()))
+            return (yield from statement(context.before_statement()))
         yield from returned
         return completion
 
@@ -137,18 +135,15 @@ def unique_at_end(context: ExecutionContext) -> Iterator[None]:
             deferral.note(entries.table, entries.index, values)
 
 
-def _finished(step: Step, context: ExecutionContext) -> tuple[KeptBatches, Completion]:
+def _finished(execute: Execute, context: ExecutionContext) -> tuple[KeptBatches, Completion]:
     """Run a change to its end. Returns its RETURNING rows."""
-    node, execute = step
     returned = KeptBatches()
     execution = execute(context)
-    started_s = context.stopwatch()
     while True:
         try:
             returned.add(next(execution))
         except StopIteration as ended:
             completion: Completion = ended.value
-            context.measures[node] = explain.Measure(completion.rows_affected, 1, context.stopwatch() - started_s)
             return returned, completion
 
 

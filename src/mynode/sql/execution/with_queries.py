@@ -11,9 +11,9 @@ from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.sql import plan
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
+from mynode.sql.physical import nodes as physical
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.compare import exact
 from mynode.values.types import Row
@@ -135,7 +135,7 @@ def offered(key: int, context: ExecutionContext) -> WithQuery:
     return query
 
 
-def scanned(node: plan.WithScan) -> Batches:
+def scanned(node: physical.WithScan) -> Batches:
     """The picked columns of the query's rows."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:

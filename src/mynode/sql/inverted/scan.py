@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from math import inf, sqrt
 from typing import Final
 
@@ -18,6 +18,7 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import Given, rows_of
+from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import SearchTest
 from mynode.values.types import Row
 
@@ -27,10 +28,12 @@ _FETCHES_PER_TEST: Final = 16
 _FIRST_ROWS: Final = 10
 
 
-def searched(rows: TableRows, scan: plan.Scan, node: plan.IndexSearch, whole_table: Batches, give: Given) -> Batches:
+def searched(
+    rows: TableRows, columns: Sequence[PlanColumn], node: plan.IndexSearch, whole_table: Batches, give: Given
+) -> Batches:
     """The candidates. If the values allow all rows, as in `tags @> '{}'`, `whole_table` reads them."""
     prefixes, values = _prefixes(rows.table, node), Compiler().values(node.values)
-    test = None if node.exactly is None else Compiler(scan.columns).rows(node.condition, None)
+    test = None if node.exactly is None else Compiler(columns).rows(node.condition, None)
 
     def tested(batches: Iterator[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         return batches if test is None else (test(batch, context) for batch in batches)

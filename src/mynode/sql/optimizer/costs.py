@@ -20,8 +20,8 @@ from mynode.sql.optimizer.estimate import PAGE_ROWS, estimated_rows, finds_singl
 from mynode.sql.optimizer.memo import memo, memoized
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
-from mynode.sql.plan import explain
 from mynode.sql.plan.effects import is_safe
+from mynode.sql.plan.estimates import Estimate
 from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, conjuncts, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, PageTest
 from mynode.sql.plan.parts import below_filter, expressions, inputs, nodes, outer_columns
@@ -131,7 +131,7 @@ def cost_of_lookup(kind: plan.JoinKind, right: plan.QueryNode) -> float:
 
 
 def can_batch(scan: plan.Scan) -> bool:
-    """Whether a join can do this scan's look-ups for many rows at once; see `execution.batched_lookups`."""
+    """Whether a join can do this scan's look-ups for many rows at once; see `execution.lookups`."""
     match scan:
         case plan.Scan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) if scan.table.partitioning is None:
             return scan.key is None or (path.is_primary and finds_single_rows(scan))
@@ -275,14 +275,14 @@ def left_goes_first(node: plan.Join) -> bool:
     return is_cheap and all(is_safe(value) for each in nodes(node.left) for value in expressions(each))
 
 
-def estimates_of(statement: plan.Explain) -> dict[int, explain.Estimate]:
+def estimates_of(statement: plan.Explain) -> dict[int, Estimate]:
     """The estimates that EXPLAIN shows, by the `id()` of each query node."""
-    found: dict[int, explain.Estimate] = {}
+    found: dict[int, Estimate] = {}
     with memo():
         for top in () if statement.options.without_costs else tops_of(statement):
             for node in nodes(top):
                 total = cost_of(node)
-                found[id(node)] = explain.Estimate.of(
+                found[id(node)] = Estimate.of(
                     _cost_of_first_row(node, total), total, estimated_rows(node), node.columns
                 )
     return found

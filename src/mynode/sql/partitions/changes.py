@@ -90,7 +90,7 @@ class _Leaf:
             keys = None if only_inserts else references.of_update(table, range(len(table.columns)), tables, ids)
             keys = keys or references.of_insert(table, tables, ids)
             rules = replace(row_rules(replace(table, partition=None), ids), shown=tuple(self.ordinals))
-            self.target = Builder(map(TableRows, tables.used.values()), (), catalog).target(rules, keys)
+            self.target = Builder(map(TableRows, tables.used.values()), catalog).target(rules, keys)
         finally:
             CALLED.reset(token)
         self.node = node

@@ -7,7 +7,7 @@ from unittest.mock import Mock
 import pytest
 
 from mynode.mvcc.transaction import Transaction
-from mynode.sql.execution import batched_lookups
+from mynode.sql.execution import lookups
 from mynode.values.sizes import estimated_bytes
 from tests.support.sql_database import SqlDatabase
 
@@ -50,10 +50,10 @@ def database():
     ],
 )
 def test_rows_and_read_sets_are_those_of_single_lookups(database, monkeypatch, query):
-    monkeypatch.setattr(batched_lookups, "Probed", spy := Mock(wraps=batched_lookups.Probed))
+    monkeypatch.setattr(lookups, "Probed", spy := Mock(wraps=lookups.Probed))
 
     def outcome(change, fewest):
-        monkeypatch.setattr(batched_lookups, "_FEWEST_ROWS", fewest)
+        monkeypatch.setattr(lookups, "_FEWEST_ROWS", fewest)
         database.run(transaction := Transaction(database.view), change)
         results = [database.run(each, query).rows for each in (transaction, transaction.unrecorded())]
         return results, set(transaction.reads.keys), set(transaction.reads.ranges)

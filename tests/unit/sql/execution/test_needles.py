@@ -110,7 +110,7 @@ def searches(monkeypatch):
         rule_out = search(*given)
         return lambda leaf: leaves.append(leaf) or rule_out(leaf)
 
-    monkeypatch.setattr("mynode.sql.execution.needles.search", counted)
+    monkeypatch.setattr("mynode.relation.needles.search", counted)
     return leaves
 
 

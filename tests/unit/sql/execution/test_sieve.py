@@ -11,7 +11,7 @@ from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.locks import FOR_UPDATE
 from mynode.mvcc.transaction import Transaction
-from mynode.sql.execution import build_queries
+from mynode.sql.physical import lower
 from tests.support.sql_database import SqlDatabase
 
 LOCK = "FOR UPDATE SKIP LOCKED"
@@ -91,7 +91,7 @@ def effects(database: SqlDatabase, sql: str, before: str | None = None) -> tuple
 @pytest.mark.parametrize("sql", TAKERS + INDEX_TAKERS + OTHERS)
 def test_it_changes_no_answer_read_or_lock(sql, before, monkeypatch):
     sifted = [effects(database_with(True), sql, before) for _ in range(3)]  # The last run finds decoded leaves.
-    monkeypatch.setattr(build_queries, "_sieve", lambda *_: None)
+    monkeypatch.setattr(lower, "prefilter", lambda *_: None)
     assert sifted == [effects(database_with(False), sql, before)] * 3
 
 

@@ -97,7 +97,7 @@ def test_only_later_rows_conflict_with_the_search_for_the_last(days, at, commits
 
 def test_vectors_do_not_replace_the_index_that_orders_a_partition(days, monkeypatch):
     days.execute("ALTER TABLE p ADD a INT, ADD b INT, ADD c INT")
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice._FOUND_ROW_US", 10**6)
+    monkeypatch.setattr("mynode.sql.physical.vector_forms.FOUND_ROW_US", 10**6)
     with vectors_everywhere():
         assert days.rows("SELECT at FROM p WHERE device = 1 ORDER BY at DESC") == [(at,) for at in range(29, -1, -1)]
 

@@ -25,7 +25,7 @@ def loaded():
 
 @pytest.fixture
 def database(loaded, monkeypatch):
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 1_000)
+    monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 1_000)
     return twin(loaded)
 
 
@@ -109,7 +109,7 @@ def test_a_change_reads_the_table(database, fetches, sql, expected):
 
 
 def test_a_change_keeps_an_index_whose_rows_are_far_apart(database, fetches, monkeypatch):
-    monkeypatch.setattr("mynode.sql.execution.vectors.choice.LARGE_ROWS", 100)
+    monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 100)
     sql = "DELETE FROM doc WHERE born < '2000-12-31' AND code = 5 RETURNING id"
     assert database.run(Transaction(database.view), sql).rows == [(5,)]
     assert not fetches

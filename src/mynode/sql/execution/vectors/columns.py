@@ -27,7 +27,7 @@ from numpy.typing import NDArray
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval, of_microseconds

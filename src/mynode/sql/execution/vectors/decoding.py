@@ -22,7 +22,7 @@ import numpy as np
 from mynode.relation.records import decode_records
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.vectors.columns import MOST_DIGITS, POWERS, Array, Numbers, Objects, Vector, as_numbers
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.physical.kinds import Kind, kind_of
 
 NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))

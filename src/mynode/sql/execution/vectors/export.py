@@ -1,7 +1,4 @@
-"""Returns the rows of a large scan as their records, for a client whose messages can be made from these.
-
-Reach this through `vectors.build`. That loads numpy while the statement can pause, which the messages' writer cannot.
-"""
+"""Returns the rows of a large scan as their records, for a client whose messages can be made from these."""
 
 from __future__ import annotations
 

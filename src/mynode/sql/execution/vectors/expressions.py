@@ -49,8 +49,8 @@ from mynode.sql.execution.vectors.columns import (
 )
 from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.keys import same_values
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.functions.attempts import is_attempt
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.sql.plan.expressions import (
     And,
     Call,

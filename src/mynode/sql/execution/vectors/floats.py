@@ -12,7 +12,7 @@ import numpy as np
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.vectors.columns import LIMIT, MOST_DIGITS, Numbers, nulls_of
-from mynode.sql.execution.vectors.kinds import Kind
+from mynode.sql.physical.kinds import Kind
 from mynode.values.reals import DIGITS
 
 _EXACT: Final = 2**53

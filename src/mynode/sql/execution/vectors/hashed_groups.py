@@ -21,11 +21,11 @@ import numpy as np
 
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
-from mynode.sql.execution.vectors.choice import ignores_order
 from mynode.sql.execution.vectors.columns import Batch, Numbers, Vector, enlarged, only_nulls
 from mynode.sql.execution.vectors.expressions import Computed, Evaluate, evaluator, may_be_long, tester
-from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.execution.vectors.passes import Pass, in_passes
+from mynode.sql.physical.kinds import Kind
+from mynode.sql.physical.vector_forms import ignores_order
 from mynode.sql.plan.expressions import AggregateCall, Expression, columns_of
 from mynode.values.types import SqlType
 

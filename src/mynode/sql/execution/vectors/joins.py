@@ -5,33 +5,28 @@ The right rows of a full join that have no partner come last, in any order.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Iterable, Iterator, Sequence, Set
 from contextlib import ExitStack, closing
-from itertools import chain, islice
+from itertools import chain
 from typing import Final
 
 import numpy as np
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
-from mynode.relation.paths import KeyLimits
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.choice import Lookup, recorder, rows_in
 from mynode.sql.execution.vectors.columns import (
     BATCH_ROWS,
     Batch,
     Mask,
     Numbers,
     Ordinals,
-    enlarged,
     have_nulls,
     joined,
     only_nulls,
 )
-from mynode.sql.execution.vectors.expressions import Evaluate, Test, tester
+from mynode.sql.execution.vectors.expressions import Evaluate, Test
 from mynode.sql.execution.vectors.keys import KeyIndex
-from mynode.sql.execution.vectors.kinds import Kind
-from mynode.sql.execution.vectors.scan import ColumnScan, ScanChoice
 from mynode.sql.execution.vectors.spilling import (
     FIRST_KEY,
     NUMBER,
@@ -45,11 +40,9 @@ from mynode.sql.execution.vectors.spilling import (
     stored,
     without_numbers,
 )
+from mynode.sql.physical.kinds import Kind
 from mynode.sql.plan import ONE_SIDED, JoinKind
-from mynode.sql.plan.expressions import conjunction
 from mynode.values.types import BOOLEAN, SqlType
-
-_SAMPLED_RANGES: Final = 32
 
 
 class Side(Frozen):
@@ -282,46 +275,3 @@ class HashJoin:
 
 
 _NO_ROWS: Final = np.zeros(0, np.intp)
-
-
-def _average_rows(ranges: Iterable[KeyLimits], context: ExecutionContext) -> float:
-    """In the first of these ranges."""
-    sample = list(islice(ranges, _SAMPLED_RANGES))
-    return rows_in(context.transaction, sample) / max(1, len(sample))
-
-
-def scanned_or_looked_up(
-    join: HashJoin,
-    right: ColumnScan,
-    lookup: Lookup,
-    look_up: Callable[[Batch, ExecutionContext], Iterator[Batch]],
-    ranges_for: Callable[[Batch, ExecutionContext], Iterable[KeyLimits]],
-    measure: int,
-) -> Callable[[Iterable[Batch], ExecutionContext], Iterator[Batch]]:
-    """A join that the plan does by looking up the partners of each row. One scan of their table can cost much less.
-
-    Args:
-        ranges_for: the ranges that `look_up` would read. They enter the read set instead of the table.
-        measure: the join's key in `ExecutionContext.measures`.
-    """
-    choice, bounds = ScanChoice(right, lookup.scan.table_rows), conjunction(tuple(lookup.bounds))
-    right.is_recorded, record, is_within = False, recorder(lookup.scan), bounds and tester(bounds)
-
-    def partners(left: Batch, context: ExecutionContext) -> Iterator[Batch]:
-        rows = right.batches(right.whole, context)
-        if is_within:
-            rows = filter(None, (each.where(is_within(each, context)) for each in rows))
-        return join.narrowed(left, rows, context)
-
-    def run(left: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
-        for batch in enlarged(left, rows=4 * BATCH_ROWS):
-            found = _average_rows(ranges_for(batch, context), context) if lookup.is_counted(len(batch)) else None
-            if choice.is_worth(len(batch) * lookup.cost_us(found), context):
-                record(context.transaction.for_scan(), ranges_for(batch, context))
-                if measure in context.measures:
-                    context.measures[measure].saved_lookups += len(batch)
-                yield from join.run([batch], partners(batch, context), context)
-            else:
-                yield from look_up(batch, context)
-
-    return run

@@ -28,7 +28,7 @@ from mynode.sql.execution.vectors.columns import (
     as_objects,
     portions,
 )
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.values.nans import NESTED, canonical
 from mynode.values.types import SqlType
 

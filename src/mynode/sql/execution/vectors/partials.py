@@ -28,13 +28,13 @@ from mynode.sql.execution.vectors.columns import (
     vector_of,
 )
 from mynode.sql.execution.vectors.floats import of_reals
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.execution.vectors.times import parts_of
 from mynode.sql.functions.aggregates import AGGREGATES, FOLDS
 from mynode.sql.functions.function import Aggregate
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.functions.numeric import multiply
 from mynode.sql.functions.statistics import STATISTICS
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.values.intervals import Interval
 from mynode.values.types import BIGINT, FLOAT, INTERVAL, NUMERIC, REAL
 

@@ -11,7 +11,7 @@ import numpy as np
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.vectors.columns import LIMIT, Array, Numbers, Objects, Ordinals, portions
-from mynode.sql.execution.vectors.kinds import Kind
+from mynode.sql.physical.kinds import Kind
 from mynode.values import types
 
 BY_BYTES: Final = (types.TEXT, types.VARCHAR, types.UUID)

@@ -21,11 +21,14 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc.stretches import COLUMN_CACHE, Sized, Stretch, stretches
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
+from mynode.sql import plan
+from mynode.sql.execution.analyze import note
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.choice import KEPT_ROW_US
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined, portions
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined
 from mynode.sql.execution.vectors.decoding import decoded
-from mynode.sql.execution.vectors.expressions import Test
+from mynode.sql.execution.vectors.expressions import Test, tester
+from mynode.sql.physical.nodes import VectorScan
+from mynode.sql.plan.expressions import columns_of
 from mynode.values.compare import exact
 
 _RUN: Final = ROWS_PER_BATCH
@@ -75,44 +78,37 @@ class Sieve(Frozen):
 
     Attributes:
         columns: the ids of the condition's columns.
-        measure: the scan's key in `ExecutionContext.measures`. EXPLAIN ANALYZE counts the rows that are left out, too.
+        node: the scan. EXPLAIN ANALYZE counts the rows that it leaves out.
         is_bulky: whether the other columns would take much of the cache.
     """
 
     test: Test
     columns: Sequence[int]
-    measure: int
+    node: VectorScan
     is_bulky: bool
 
     def passing(self, batch: Batch, context: ExecutionContext) -> Mask:
         """For each row, whether it passes."""
         passes = self.test(batch, context)
-        if self.measure in context.measures:
-            context.measures[self.measure].rows += len(batch) - int(passes.sum())
+        if context.measures:
+            note(self.node, "Rows Removed by Filter", len(batch) - int(passes.sum()), context)
         return passes
 
 
 class ColumnScan:
-    """Reads some columns of a table.
+    """Reads the columns of a table that the node decodes."""
 
-    Args:
-        ordinals: for the id of each column that is wanted, its ordinal in the table.
-        whole: the range of the table, or of the index whose entries are counted.
-        keeps_cuts: whether the ends of the ranges will come again, as those of a tenant's rows do.
-
-    Attributes:
-        is_recorded: whether its ranges enter the read set. If not, its user records what the result depends on.
-        sieve: given if the filter above it accepts few rows.
-    """
-
-    def __init__(self, table: TableRows, ordinals: Mapping[int, int], whole: KeyLimits, *, keeps_cuts: bool) -> None:
-        self._keeps_cuts = keeps_cuts
-        self._table = table
-        self._ordinals = ordinals
-        self.whole = whole
-        self.is_recorded = True
-        self.sieve: Sieve | None = None
-        columns = {id_: table.table.columns[ordinal] for id_, ordinal in ordinals.items()}
+    def __init__(self, node: VectorScan, table: TableRows) -> None:
+        self._table, self._is_recorded = table, node.is_recorded
+        self._ordinals = {node.table_columns[ordinal].id: ordinal for ordinal in sorted(node.decoded)}
+        self._whole = node.path.limits if node.path else (table.low, table.high)
+        self._keeps_cuts = isinstance(node.access, plan.KeyPoints)
+        """Whether the ends of the ranges will come again, as those of a tenant's rows do."""
+        self._sieve: Sieve | None = None
+        if (prefilter := node.prefilter) is not None:
+            tested = sorted(each.id for each in columns_of([prefilter.condition]))
+            self._sieve = Sieve(tester(prefilter.condition), tested, node, prefilter.is_bulky)
+        columns = {id_: table.table.columns[ordinal] for id_, ordinal in self._ordinals.items()}
         self._names: dict[int, Hashable] = {
             id_: (column.slot, column.type, exact(column.missing)) for id_, column in columns.items()
         }
@@ -120,13 +116,13 @@ class ColumnScan:
 
     def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
-        transaction, began, sieve = context.transaction.for_scan(), COLUMN_CACHE.now(), self.sieve
-        transaction, has_room = transaction if self.is_recorded else transaction.unrecorded(), True
+        transaction, began, sieve = context.transaction.for_scan(), COLUMN_CACHE.now(), self._sieve
+        transaction, has_room = transaction if self._is_recorded else transaction.unrecorded(), True
         for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
             pause_if_due()
             if transaction.record_reads:
                 transaction.reads.add_range(stretch.low, stretch.high)
-            is_cut = any(edge in limits and edge not in self.whole for edge in (stretch.low, stretch.high))
+            is_cut = any(edge in limits and edge not in self._whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
             price = len(part.twigs) * _SIFTED_PER_TWIG
             if sieve is None or self._is_kept(part) or (has_room and part.twigs and not sieve.is_bulky):
@@ -138,18 +134,11 @@ class ColumnScan:
                 passed = self._sifted(part, sieve, context, began)
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
-    def passing_keys(self, sieve: Sieve, stretch: Stretch, context: ExecutionContext, began: int) -> list[bytes]:
-        """The keys of the rows that pass. Nothing enters the read set. For `began`, see `StretchCache.keep`."""
-        if (found := self._by_cache(stretch, sieve, context)) is not None:
-            return [key for part in portions(np.flatnonzero(found[1])) for key in found[0].at(part)]
-        tested = self._by_records(stretch, sieve, context, began)
-        return [key for keys, _, mask in tested for key in compress(keys, mask)]
-
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
-        whole = list(stretches(context.transaction, *self.whole))
+        whole = list(stretches(context.transaction, *self._whole))
         missing = [each for each in whole if not self._is_kept(each)]
-        missing = [each for each in missing if not self._can_sift(COLUMN_CACHE.find(each), self.sieve)]
+        missing = [each for each in missing if not self._can_sift(COLUMN_CACHE.find(each), self._sieve)]
         if not missing:
             return 0
         runs = missing[0].reader.unrecorded().scan_runs(missing[0].low, missing[0].high, first=_SAMPLE, longest=_SAMPLE)
@@ -230,35 +219,6 @@ class ColumnScan:
             COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began)
         yield from filter(None, [batch])
         return self._is_kept(stretch)
-
-
-class ScanChoice:
-    """Decides, time and again, whether to scan a table instead of fetching some of its rows.
-
-    If its columns are not in the cache, it is scanned once fetches have wasted as much time as decoding them takes. So
-    a wrong choice at most doubles the time. Each time that the columns are lost again before their next use, as in a
-    table with many updates, it waits twice as long.
-    """
-
-    def __init__(self, scan: ColumnScan, table_rows: float) -> None:
-        self._scan, self._table_rows = scan, table_rows
-        self._wasted_us, self._patience = 0.0, 1
-
-    def is_worth(self, fetches_us: float, context: ExecutionContext) -> bool:
-        """Whether to scan this time."""
-        saved_us = fetches_us - self._table_rows * KEPT_ROW_US
-        if saved_us <= 0:
-            return False
-        decoding_us = self._table_rows * self._scan.decoding_us(context)
-        self._wasted_us += saved_us
-        if decoding_us <= saved_us:
-            self._patience = 1
-        elif self._wasted_us >= decoding_us * self._patience:
-            self._patience = min(2 * self._patience, _MOST_PATIENCE)
-        else:
-            return False
-        self._wasted_us = 0
-        return True
 
 
 def _most_bytes() -> int:

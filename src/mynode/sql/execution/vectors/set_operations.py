@@ -18,8 +18,9 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors.aggregation import Aggregation, Call
 from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Numbers, Vectors, enlarged
 from mynode.sql.execution.vectors.keys import hashes
-from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.functions.registry import resolve_aggregate
+from mynode.sql.physical import nodes as physical
+from mynode.sql.physical.kinds import Kind
 
 _LEFT: Final = -3_000_000
 _RIGHT: Final = _LEFT - 1
@@ -28,8 +29,8 @@ _FEW_ROWS: Final = 50_000
 _PLACES: Final = 2**20
 
 
-def counted(node: plan.SetOperation, left: Vectors, right: Vectors, *, is_distinct: bool) -> Vectors:
-    """The operator for sides that have the node's columns. With `is_distinct`, equal left rows count only once."""
+def counted(node: physical.VectorSetOperation, left: Vectors, right: Vectors) -> Vectors:
+    """The operator of INTERSECT or EXCEPT."""
     types = [column.type for column in node.columns]
 
     def hashed(batch: Batch) -> Array:
@@ -52,7 +53,7 @@ def counted(node: plan.SetOperation, left: Vectors, right: Vectors, *, is_distin
     def run(context: ExecutionContext) -> Iterator[Batch]:
         for batch in groups.run(enlarged(both(context)), context):
             own, other = _counts(batch, _LEFT), _counts(batch, _RIGHT)
-            own = np.minimum(own, 1) if is_distinct else own
+            own = np.minimum(own, 1) if node.is_distinct else own
             common = np.minimum(own, other)
             ends = np.cumsum(common if node.operator is plan.SetOperator.INTERSECT else own - common)
             for start in range(0, int(ends[-1]), BATCH_ROWS):

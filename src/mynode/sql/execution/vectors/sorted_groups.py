@@ -18,16 +18,14 @@ from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, closing
 from dataclasses import replace
 from itertools import count, pairwise
-from typing import Any, Final
+from typing import Any
 
 import numpy as np
 
 from mynode.base.pausing import empty, with_pauses
-from mynode.sql import plan
 from mynode.sql.execution.context import ExecutionContext, Memory
 from mynode.sql.execution.grouping import keep_for_one_group, not_seen
 from mynode.sql.execution.spool import Spool
-from mynode.sql.execution.vectors.choice import has_small_state, ignores_order
 from mynode.sql.execution.vectors.columns import Batch, Objects, Ordinals, Vector, have_nulls, joined, portions
 from mynode.sql.execution.vectors.expressions import Computed, may_be_long
 from mynode.sql.execution.vectors.hashed_groups import HashedAggregation, argument_values
@@ -36,7 +34,8 @@ from mynode.sql.execution.vectors.passes import Pass, in_passes
 from mynode.sql.execution.vectors.sorting import Sort
 from mynode.sql.execution.vectors.spilling import FIRST_KEY
 from mynode.sql.functions.arrays import BOXING
-from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.physical.nodes import SortedGrouping
+from mynode.sql.physical.vector_forms import has_small_state, ignores_order
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -47,23 +46,20 @@ from mynode.sql.plan.expressions import (
     columns_of,
     only_if,
 )
-from mynode.values.compare import has_equal_forms
-from mynode.values.types import Value, is_comparable
-
-_REPEATS: Final = 3
+from mynode.values.types import Value
 
 
 class SortedAggregation:
     """One row for each group, in the order of the keys. Without keys, all rows are one group."""
 
-    def __init__(self, node: plan.Aggregation) -> None:
+    def __init__(self, node: SortedGrouping) -> None:
         keys, results = node.columns[: len(node.keys)], node.columns[len(node.keys) :]
         self._keys = Computed.of({column.id: key for column, key in zip(keys, node.keys, strict=True)})
         self._used = [column.id for column in columns_of(node.aggregates)]
         usual = next((_order_of(call) for call in node.aggregates if call.order), ())
         by_order: dict[tuple[SortKey, ...], dict[int, AggregateCall]] = {}
         hashed: dict[PlanColumn, AggregateCall] = {}
-        hashes = all(has_small_state(call) or _has_repeats(call, node) for call in node.aggregates)
+        hashes = node.drops_repeats
         for column, call in zip(results, node.aggregates, strict=True):
             if hashes and has_small_state(call):
                 hashed[column] = call
@@ -75,17 +71,6 @@ class SortedAggregation:
     def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The groups of these rows."""
         return in_passes(self._passes, self._keys.beside(batches, self._used, context), context)
-
-
-def _has_repeats(call: AggregateCall, node: plan.Aggregation) -> bool:
-    """Whether it needs only the first of equal rows, and most rows seem to be no such first one."""
-    used = columns_of([call])
-    if not (call.distinct and used) or not all(
-        is_comparable(each.type) and not has_equal_forms(each.type) for each in used
-    ):
-        return False
-    different = replace(node, keys=(*node.keys, *map(ColumnValue, used)))
-    return _REPEATS * estimated_rows(different) <= estimated_rows(node.input)
 
 
 def _hashed(keys: Sequence[PlanColumn], calls: Mapping[PlanColumn, AggregateCall]) -> Pass:

@@ -28,10 +28,10 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.kinds import Kind, kind_of
 from mynode.sql.execution.vectors.radix import BY_BYTES, radix_order, ranked
 from mynode.sql.execution.vectors.runs import FEWEST_ROWS, Runs
 from mynode.sql.execution.vectors.spilling import FIRST_KEY, LOOSE_BYTES, Held, numbers_of
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, SortKey
 from mynode.values.types import Row
 

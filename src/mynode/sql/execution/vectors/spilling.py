@@ -17,7 +17,7 @@ from mynode.sql.execution.context import Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.execution.vectors.columns import Batch, Numbers, Ordinals, enlarged, joined
 from mynode.sql.execution.vectors.keys import hashes
-from mynode.sql.execution.vectors.kinds import Kind
+from mynode.sql.physical.kinds import Kind
 from mynode.values.types import SqlType
 
 NUMBER: Final = -1

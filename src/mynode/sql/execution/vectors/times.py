@@ -18,11 +18,11 @@ from mynode.base.pausing import with_pauses
 from mynode.sql.execution.vectors import floats
 from mynode.sql.execution.vectors.columns import EPOCH_DAY, Array, Numbers, Ordinals, Vector, may_be_infinite, nulls_of
 from mynode.sql.execution.vectors.keys import grouped
-from mynode.sql.execution.vectors.kinds import Kind
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.date_arithmetic import plus
 from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
+from mynode.sql.physical.kinds import Kind
 from mynode.sql.plan.expressions import Call, columns_in
 from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
 from mynode.values.infinite_times import Infinite

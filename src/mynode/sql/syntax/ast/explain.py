@@ -24,6 +24,7 @@ class ExplainOptions(Frozen):
         without_costs: leaves out the estimates.
         without_timing: leaves out how long each node took.
         without_summary: leaves out what ANALYZE says about the whole statement.
+        verbose: also shows projections, prefilters and the decoded columns.
         trace: shows what each node did, instead of the plan.
     """
 
@@ -33,10 +34,12 @@ class ExplainOptions(Frozen):
     without_summary: bool = False
     trace: bool = False
     without_costs: bool = False
+    verbose: bool = False
 
     def __str__(self) -> str:
         options = [
             ("ANALYZE", self.analyze),
+            ("VERBOSE", self.verbose),
             ("COSTS OFF", self.without_costs),
             ("TIMING OFF", self.without_timing),
             ("SUMMARY OFF", self.without_summary),

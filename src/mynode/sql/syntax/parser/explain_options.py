@@ -9,7 +9,7 @@ from mynode.base.sql_errors import InvalidParameterValueError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 
-_WITHOUT_EFFECT: Final = frozenset({"verbose", "settings", "buffers", "wal"})
+_WITHOUT_EFFECT: Final = frozenset({"settings", "buffers", "wal"})
 """These options have no effect here."""
 _NEEDS_ANALYZE: Final = ("wal", "timing", "trace")
 _ON: Final = frozenset({"true", "on", "1"})
@@ -22,8 +22,7 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
         analyze = cursor.symbol == "ANALYSE" or cursor.accept("ANALYZE")
         if cursor.symbol == "ANALYSE":
             cursor.advance()
-        cursor.accept("VERBOSE")
-        return ast.ExplainOptions(analyze)
+        return ast.ExplainOptions(analyze, verbose=cursor.accept("VERBOSE"))
     options, given = ast.ExplainOptions(), dict[str, bool]()
     start = cursor.token.position
     while True:
@@ -39,6 +38,8 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
             case "timing":
                 given["timing"] = _parse_switch(cursor)
                 options = replace(options, without_timing=not given["timing"])
+            case "verbose":
+                options = replace(options, verbose=_parse_switch(cursor))
             case "costs":
                 options = replace(options, without_costs=not _parse_switch(cursor))
             case "summary":

@@ -8,7 +8,7 @@ import pytest
 
 from mynode.sql.execution.vectors import expressions, floats
 from mynode.sql.execution.vectors.columns import Numbers
-from mynode.sql.execution.vectors.kinds import Kind
+from mynode.sql.physical.kinds import Kind
 from mynode.values.reals import to_real
 from tests.support.examples import IS_SOAK, seeds
 from tests.support.spilling import spilling

@@ -6,7 +6,7 @@ from collections.abc import Set
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.execution.vectors.kinds import kind_of
+from mynode.sql.physical.kinds import kind_of
 from mynode.sql.plan.expressions import PlanColumn
 
 BULKY_BYTES: Final = 8 * 2**20

@@ -1,0 +1,101 @@
+"""Recognizes a nested loop whose right side only looks up and filters the rows of a table.
+
+Such a join can find the partners of a whole batch at once, and can become a hash join (`lower_vectors.hash_instead`).
+"""
+
+from __future__ import annotations
+
+from typing import Final
+
+from mynode.base.frozen import Frozen
+from mynode.relation.paths import AccessPath, access_paths
+from mynode.sql import plan
+from mynode.sql.functions.registry import resolve_operator
+from mynode.sql.optimizer.costs import can_batch
+from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.physical.kinds import kind_of
+from mynode.sql.physical.nodes import BatchedLookups, Compute, RowNode, Scan
+from mynode.sql.physical.scans import FEW_IN_LEAF
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, as_inner, outer_columns_of
+from mynode.sql.plan.parts import is_volatile_plan
+
+_MOST_PARTNERS: Final = 64
+
+
+class Lookup(Frozen):
+    """The right side of a `plan.LookupJoin` that only finds and filters the rows of a table.
+
+    Attributes:
+        keys: pairs of a value of the outer row, and the column that must equal it.
+        bounds: if it reads a range of the next column, the same for all outer rows: the comparisons with its ends.
+    """
+
+    scan: plan.Scan
+    path: AccessPath
+    keys: list[tuple[Expression, ColumnValue]]
+    conditions: list[Expression]
+    bounds: list[Expression]
+
+
+def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool = False) -> Lookup | None:
+    """What the right side does; None if it does more than a hash join could.
+
+    Args:
+        with_keys: its rows may have their keys.
+        in_order: they may have to come in the ascending order of the path.
+    """
+    node = join.right
+    conditions: list[Expression] = []
+    while isinstance(node, (plan.Filter, plan.Project)):
+        if isinstance(node, plan.Filter):
+            conditions.insert(0, node.condition)
+        elif node.values != tuple(map(ColumnValue, node.columns)):
+            return None
+        node = node.input
+    if not isinstance(node, plan.Scan) or (path := node.path) is None or path not in access_paths(node.table):
+        return None
+    needs_order = node.is_ordered and (node.reverse or not in_order)
+    if node.table.partitioning is not None or needs_order or (node.key is not None and not with_keys):
+        return None
+    columns = [ColumnValue(node.table_columns[column.ordinal]) for column in path.columns]
+    match node.access:
+        case plan.KeyPoints((key,), ()):
+            return Lookup(node, path, list(zip(key, columns, strict=False)), conditions, [])
+        case plan.KeyRange(key) if key and join.kind not in plan.ONE_SIDED:
+            if bounds := _bounds(node.access, columns[len(key)]):
+                return Lookup(node, path, list(zip(key, columns, strict=False)), conditions, bounds)
+    return None
+
+
+def _bounds(access: plan.KeyRange, column: ColumnValue) -> list[Expression]:
+    """Empty unless vectors can test them quickly, and before the rows are paired."""
+    ends = [(side, end) for side, end in ((">", access.low), ("<", access.high)) if end is not None]
+    if kind_of(column.type) is None or outer_columns_of(end.value for _, end in ends):
+        return []
+    return [
+        Call(resolve_operator(side + "=" * end.inclusive, (column.type, end.value.type), 0), (column, end.value))
+        for side, end in ends
+    ]
+
+
+def batched_lookups(join: plan.LookupJoin, right: RowNode, *, is_read_whole: bool) -> BatchedLookups | None:
+    """For a join with this lowered right side. Only if it `is_read_whole` may it read ahead in rows that it locks."""
+    lookup = lookup_of(join, with_keys=is_read_whole, in_order=True)
+    scan = right.input if isinstance(right, Compute) else right
+    if lookup is None or not isinstance(scan, Scan) or right.columns != scan.columns or is_volatile_plan(join.right):
+        return None
+    logical, path = lookup.scan, lookup.path
+    is_unique = path.is_unique and len(lookup.keys) == len(path.columns)
+    most = FEW_IN_LEAF if path.is_primary or logical.bare else _MOST_PARTNERS
+    if (
+        logical.stake is not None
+        or not can_batch(logical)
+        or (has_statistics(logical) and estimated_rows(logical) > most)
+    ):
+        return None
+    if join.kind in plan.ONE_SIDED and not (is_unique or logical.bare):  # It would fetch more than the first partner.
+        return None
+    own = set(join.left.columns)
+    keys = tuple(as_inner(value, own) for value, _ in lookup.keys)
+    condition = as_inner(lookup.conditions[0], own) if lookup.conditions else None
+    return BatchedLookups(scan, path, keys, condition, is_unique, most)

@@ -1,0 +1,199 @@
+"""Lowers statements. For a change, it decides how the rows are written, and what must be read before the first write.
+
+A change must not find rows that it has written itself (the Halloween problem). So its input is gathered first, unless
+the input is unaffected by writes after its first row.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Iterable, Iterator, Mapping, Set
+
+from mynode.relation.names import RelationKey
+from mynode.relation.rows import TableRows
+from mynode.sql import plan
+from mynode.sql.physical import nodes as physical
+from mynode.sql.physical.demands import ALL_ROWS, Demand, demands_below
+from mynode.sql.physical.lower import Lowering
+from mynode.sql.physical.nodes import RowNode
+from mynode.sql.physical.statements import (
+    Change,
+    CreateTableAs,
+    DataStatement,
+    Merge,
+    Select,
+    WithChanges,
+    Writing,
+)
+from mynode.sql.plan.expressions import PlanColumn, columns_of, is_volatile
+from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import is_volatile_plan, only_inserts, outer_columns
+
+
+class StatementLowering(Lowering):
+    """Lowers one statement, which uses these tables."""
+
+    def __init__(self, tables: Mapping[RelationKey, TableRows], *, uses_routines: bool, calls_writers: bool) -> None:
+        super().__init__(uses_routines=uses_routines, calls_writers=calls_writers)
+        self._tables = tables
+        self._among_changes = False
+        self.bets: tuple[plan.QueryNode, Knowledge] | None = None
+        """The part of the statement that can lose a bet, and the knowledge of its plan."""
+
+    def statement(self, node: plan.DataPlan) -> DataStatement:
+        """The physical plan of a query or a change."""
+        match node:
+            case plan.WithChanges(common, statement):
+                self._among_changes = True
+                self.uses_routines |= any(map(self._fires, (*(each.change for each in common), statement)))
+                changes, main = tuple(self._part(each.change) for each in common), self._part(statement)
+                return WithChanges(node, changes, main, self.uses_routines)
+            case plan.Merge():
+                return self._merge(node)
+        return self._part(node)
+
+    def create_table_as(self, node: plan.CreateTableAs) -> CreateTableAs:
+        """It only stores its rows, so it looks at none of their columns."""
+        return CreateTableAs(node, self.query(node.input, Demand(is_whole=True, looked_at=frozenset())))
+
+    def _part(self, node: plan.Select | plan.ChangePlan) -> Select | Change:
+        if not isinstance(node, plan.Select):
+            return self._change(node)
+        single = self.at_once(node.input)
+        return Select(self.query(node.input) if single is None else physical.AtOnce(node.input, single))
+
+    def _merge(self, node: plan.Merge) -> Merge:
+        self.uses_routines |= any(map(self._fires, node.changes))
+        self._among_changes, self.is_interleaved = True, self.calls_writers
+        source = self.query(node.input)
+        queries = self._queries(("When", part) for each in node.clauses for part in (each.condition, each.row) if part)
+        changes = tuple(
+            self._change(each, physical.MergedRows(each.input, type(each).__name__.upper())) for each in node.changes
+        )
+        queries |= {key: query for each in changes for key, query in each.queries.items()}
+        return Merge(node, source, changes, queries, row_by_row=self.uses_routines)
+
+    def _change(self, node: plan.ChangePlan, given: RowNode | None = None) -> Change:
+        self.is_interleaved |= self.calls_writers
+        demand = ALL_ROWS
+        if node.table.partitioning is not None:
+            writing = Writing.TO_PARTITIONS
+            self.uses_routines |= self._fires(node)
+        elif self.uses_routines or _fires_triggers(node):
+            writing = Writing.ROW_BY_ROW
+        else:
+            writing = Writing.IN_BATCHES
+            if not (self._among_changes or isinstance(node.input, plan.ValueRows)):
+                looked_at = _looked_at(node, self._tables[node.table.key])
+                demand = Demand(is_whole=True, looked_at=looked_at, in_any_order=not isinstance(node, plan.Insert))
+        key_ordinal = None if isinstance(node, plan.Insert) else len(node.table.columns)
+        if given is not None:
+            source = given
+        elif self._shows_turns(node) and not (writing is Writing.ROW_BY_ROW and isinstance(node, plan.Insert)):
+            source = self._one_by_one(node.input, demand)
+        else:
+            source = self._found(node.input, demand, key_ordinal)
+        self.uses_routines |= writing is Writing.ROW_BY_ROW
+        return Change(node, source, writing, self._queries(_per_row(node)), self.is_interleaved, self.uses_routines)
+
+    def _queries(self, parts: Iterable[tuple[str, plan.PerRow]]) -> dict[int, tuple[str, RowNode]]:
+        return {id(part): (label, self.query(part.query)) for label, part in parts if part.query is not None}
+
+    def _fires(self, node: plan.Select | plan.ChangePlan) -> bool:
+        """Whether a part of the statement can fire triggers."""
+        if isinstance(node, plan.Select) or node.table.partitioning is None:
+            return not isinstance(node, plan.Select) and _fires_triggers(node)
+        tables = [rows.table for rows in self._tables.values()]
+        return any(each.may_fire("INSERT") if only_inserts(node) else each.triggers for each in tables)
+
+    def _shows_turns(self, node: plan.ChangePlan) -> bool:
+        """Whether RETURNING can tell, as `currval` can, if a row is computed before the one before it is written."""
+        if node.returning is None or self._among_changes or self.bets:
+            return False
+        values = node.returning.values
+        return any(map(is_volatile, values.values)) if values.query is None else is_volatile_plan(values.query)
+
+    def _one_by_one(self, node: plan.QueryNode, demand: Demand) -> RowNode:
+        """The rows of the node, each computed just before its turn."""
+        if isinstance(node, plan.ValueRows):
+            return physical.Values(node, node.rows, one_by_one=True)
+        if not isinstance(node, (plan.Project, plan.InitPlan, plan.With)):
+            return physical.OneByOne(node, self._found(node, demand))
+        first, *others = demands_below(node, demand)
+        return self.node(node, demand, [self._one_by_one(*first), *(self.query(*each) for each in others)])
+
+    def _found(self, node: plan.QueryNode, demand: Demand, key_ordinal: int | None = None) -> RowNode:
+        """The rows that a statement changes."""
+        if self._among_changes or self.bets:
+            rows = self.query(node, demand)
+            if self.bets:
+                rows = physical.BeforeWrites(node, rows, self.bets[1], has_bets=node is self.bets[0])
+            return physical.AmongChanges(node, rows, key_ordinal) if self._among_changes else rows
+        if (single := self.at_once(node)) is not None:
+            at_once = physical.AtOnce(node, single)
+            return physical.BeforeStatement(node, at_once) if self.is_interleaved else at_once
+        rows = self.query(node, demand)
+        if self.is_interleaved:  # Its scans see the tables as they were before the statement.
+            return rows
+        if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
+            return physical.Numbered(node, rows, node.values, node.input.count)
+        return rows if _ignores_later_writes(node, in_any_order=demand.in_any_order) else physical.Gather(node, rows)
+
+
+def _per_row(node: plan.ChangePlan) -> Iterator[tuple[str, plan.PerRow]]:
+    """What a change computes for each row, with the labels for EXPLAIN."""
+    if isinstance(node, plan.Insert) and node.on_conflict is not None and node.on_conflict.update is not None:
+        yield "Do Update", node.on_conflict.update.values
+    if node.returning is not None:
+        yield "Returning", node.returning.values
+    for guard in () if isinstance(node, plan.Delete) else node.guards:
+        yield "Check", guard.values
+
+
+def _fires_triggers(node: plan.ChangePlan) -> bool:
+    cascaded = () if node.foreign_keys is None else node.foreign_keys.cascaded
+    is_view = any(each.timing == "INSTEAD OF" for each in node.table.triggers)  # It has no rows to write in batches.
+    if is_view or any(each.rules.table.triggers for each in cascaded):
+        return True
+    if isinstance(node, plan.Insert):
+        return node.table.may_fire("INSERT") or (not only_inserts(node) and node.table.may_fire("UPDATE"))
+    return (
+        node.table.may_fire("UPDATE", node.assigned) if isinstance(node, plan.Update) else node.table.may_fire("DELETE")
+    )
+
+
+def _looked_at(change: plan.ChangePlan, rows: TableRows) -> Set[PlanColumn] | None:
+    """The columns of the input that a change without routines needs decoded; None for all.
+
+    In `UPDATE t SET n = n + 1`, decoding and encoding the timestamps and NUMERICs of `t` would take longer than all the
+    rest. Only NOT NULL and the text of an error look at such a pass-through column, and they know encoded values.
+    """
+    ordinals = rows.keyed_columns()  # Foreign keys refer to keyed columns.
+    if not isinstance(change, plan.Delete):
+        if change.guards or (isinstance(change, plan.Insert) and change.on_conflict):
+            return None
+        rules = change.rules
+        ruled = columns_of([*(check.condition for check in rules.checks), *(value for _, value in rules.generated)])
+        ordinals.update(at for at, column in enumerate(rules.columns) if column in ruled)
+        ordinals.update(at for key in change.table.foreign_keys for at in key.columns)
+    needed = {change.input.columns[at] for at in ordinals}
+    if change.returning is not None:
+        returned = change.returning.values
+        needed |= columns_of(returned.values) if returned.query is None else outer_columns(returned.query)
+    return needed
+
+
+def _ignores_later_writes(node: plan.QueryNode, *, in_any_order: bool) -> bool:
+    """Whether the query is unaffected by writes after its first row. A single scan is; index look-ups are not.
+
+    But a scan that may return its rows `in_any_order` can look them up: the statement changes only those that it has
+    returned. It must still have a single range, since a later one would see the entries that were written until then.
+    """
+    match node:
+        case plan.Filter() | plan.Project() | plan.Limit():
+            return _ignores_later_writes(node.input, in_any_order=in_any_order and not isinstance(node, plan.Limit))
+        case plan.Scan(path=path, access=access, search=None, partitions=None):
+            is_one_range = isinstance(access, (plan.FullScan, plan.KeyRange)) or (
+                isinstance(access, plan.KeyPoints) and len(access.keys) == 1
+            )
+            return is_one_range and (path is None or path.is_primary or (in_any_order and not node.is_ordered))
+    return isinstance(node, (plan.ValueRows, plan.CatalogRows, plan.FunctionRows))

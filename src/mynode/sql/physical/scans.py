@@ -1,0 +1,119 @@
+"""Lowers a scan by rows: what it reads and decodes, how large its first batch is, and its prefilter."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator
+from typing import Final
+
+from mynode.relation.needles import MOST_VALUES
+from mynode.sql import plan
+from mynode.sql.functions.comparison import EQUALITY
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.condition_order import early_parts
+from mynode.sql.physical.demands import Demand
+from mynode.sql.physical.nodes import FirstBatch, Prefilter, Reads, Scan
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Expression,
+    InList,
+    columns_in,
+    conjunction,
+    conjuncts,
+    is_built_in,
+    is_fixed,
+    is_volatile,
+)
+from mynode.values.types import JSONB, has_rows
+
+FEW_IN_LEAF: Final = 16
+"""Taking up to so many rows from a leaf one by one is faster than starting a scan."""
+_MEMBERS: Final = ("->", "->>", "#>", "#>>")
+
+
+def lowered_scan(node: plan.Scan, demand: Demand) -> Scan:
+    """The scan of a table without partitions."""
+    used, passed = frozenset(node.used), frozenset[int]()
+    if (looked_at := demand.looked_at) is not None:
+        columns = node.table_columns
+        passed = frozenset(at for at in used if columns[at] not in looked_at and not has_rows(columns[at].type))
+    points = node.access.keys if node.bare and isinstance(node.access, plan.KeyPoints) else ()
+    return Scan(
+        node,
+        node.table,
+        node.table_columns,
+        node.path,
+        node.access,
+        reads=_reads(node),
+        decoded=used - passed,
+        passed=passed,
+        key=node.key,
+        reverse=node.reverse,
+        search=node.search,
+        is_locked=node.is_locked and node.key is not None,
+        is_read_whole=demand.is_whole,
+        in_any_order=demand.in_any_order and not node.is_ordered,
+        has_few_per_key=bool(points) and estimated_rows(node) <= FEW_IN_LEAF * len(points),
+        first_batch=first_batch(node, demand),
+    )
+
+
+def _reads(node: plan.Scan) -> Reads:
+    if node.bare:
+        return Reads.NOTHING
+    if node.path is None or node.path.is_primary:
+        return Reads.RECORDS
+    return Reads.ENTRIES if node.is_index_only else Reads.FETCHED_RECORDS
+
+
+def first_batch(node: plan.Scan, demand: Demand) -> FirstBatch | None:
+    """Behind a filter, a further batch would cost more than a few more rows in the order of their table."""
+    return None if demand.is_filtered and (node.path is None or node.path.is_primary) else demand.first_batch
+
+
+def is_single_row(node: plan.QueryNode) -> bool:
+    """Whether it is the scan of one key of a unique path."""
+    match node:
+        case plan.Scan(path=path, access=plan.KeyPoints((key,), ()), partitions=None) if path is not None:
+            return path.is_unique and len(key) == len(path.columns)
+    return False
+
+
+def prefilter(scan: Scan, condition: Expression) -> Prefilter | None:
+    """For a scan whose rows go to a filter with this condition."""
+    if is_volatile(condition) or is_single_row(scan.origin):
+        return None
+    values = tuple(_required_values(scan, condition)) if scan.reads is Reads.RECORDS else ()
+    before_locks = None
+    if scan.is_locked and not (scan.reads is Reads.FETCHED_RECORDS and scan.is_read_whole):
+        parts = (part for part in conjuncts(condition) if scan.key not in columns_in(part))
+        before_locks = conjunction(tuple(early_parts(parts, is_built_in)))
+    return Prefilter(values, before_locks) if values or before_locks is not None else None
+
+
+def _required_values(scan: Scan, condition: Expression) -> Iterator[tuple[int, tuple[Expression, ...]]]:
+    for operand, values in _equalities(condition):
+        match _stored(operand):
+            case ColumnValue(column) if column in scan.table_columns:
+                if all(is_fixed(each) and is_built_in(each) for each in values):
+                    yield scan.table_columns.index(column), values
+
+
+def _equalities(condition: Expression) -> Iterator[tuple[Expression, tuple[Expression, ...]]]:
+    """The operands that must equal one of a few values."""
+    for part in conjuncts(condition):
+        match part:
+            case Call(function, (left, right)) if function.inline == EQUALITY:
+                yield from ((left, (right,)), (right, (left,)))
+            case InList(operand, values) if len(values) <= MOST_VALUES:
+                yield operand, tuple(values)
+
+
+def _stored(operand: Expression) -> Expression:
+    """The value that contains the operand's bytes: the same without casts, or the document of a member."""
+    match operand:
+        case Call(function, (inner,)) if function.inline == "{0}":
+            return _stored(inner)
+        case Call(function, (inner, _)) if function.name in _MEMBERS and inner.type is JSONB and not function.routine:
+            return _stored(inner)
+    return operand
