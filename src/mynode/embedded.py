@@ -104,7 +104,7 @@ async def open_embedded(directory: Path) -> AsyncIterator[EmbeddedTransport]:
                 try:
                     with trio.move_on_after(STOP_TIMEOUT_S, shield=True):
                         await node.front.stop()
-                        await node.errands.numbers.release_all()
+                        await node.release_sequences()
                 finally:
                     running.cancel()
 

@@ -35,14 +35,14 @@ async def test_a_cancel_has_arrived_when_its_sender_goes_on(nursery, autojump_cl
 
 async def test_a_cancel_that_arrives_after_its_sender_gave_up_has_no_effect(nursery, autojump_clock, monkeypatch):
     async with users(nursery) as (cluster, (_, user, other)):
-        pid, errands, held = await backend_of(cluster, user), cluster.nodes[user.node].errands, []
+        pid, inbox, held = await backend_of(cluster, user), cluster.nodes[user.node]._requests_inbox, []
         with monkeypatch.context() as slow_link:
-            slow_link.setattr(errands, "receive", lambda *message: held.append(message))
+            slow_link.setattr(inbox, "offer", held.append)
             await cluster.nodes[other.node].front.cancel_elsewhere(pid, SECRET)
         running = await user.waits("SELECT 1 FROM pg_sleep(2)")
         assert held
         for message in held:
-            errands.receive(*message)
+            inbox.offer(message)
         assert await running.result(5) == [1]
 
 

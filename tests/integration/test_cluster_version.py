@@ -136,7 +136,7 @@ async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nu
 
     begun, names = trio.Event(), [f"old_{number}" for number in range(9)]
     cluster = await older_cluster(nursery, *(f"CREATE TABLE {name} ()" for name in (*names, "new_4")))
-    monkeypatch.setattr("mynode.actors.auxiliary.upgrader.STEPS", [without_old_tables])
+    monkeypatch.setattr("mynode.actors.jobs.upgrader.STEPS", [without_old_tables])
     await restart(cluster, 1, 2, 3)
     await begun.wait()
     assert 'table old_0 in database "mynode" is still to be converted' in warnings(cluster)
@@ -159,7 +159,7 @@ async def test_an_index_is_rebuilt_once_all_nodes_have_the_same_rules(nursery, a
     monkeypatch.setattr("mynode.relation.index_build.ROWS_INDEXED_AT_ONCE", 5)
     client = await restart(cluster, 1, 2)
     for node in cluster.nodes.values():
-        node.upgrader.admit(3, 4, older)
+        node.releases.admit(3, 4, older)
     await trio.sleep(3)
     assert "node 3 has other rules for indexes than this one: Unicode" in warnings(cluster)
     with pytest.raises(MyNodeError, match="built with other rules"):

@@ -53,8 +53,8 @@ async def test_an_idle_follower_gets_few_messages_and_no_ticks(
     monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
     calls: Counter[object] = Counter()
-    tick, receive = RaftActor.tick, Node.receive
-    monkeypatch.setattr(RaftActor, "tick", lambda self: calls.update([self]) or tick(self))
+    tick, receive = RaftActor._post_tick, Node.receive
+    monkeypatch.setattr(RaftActor, "_post_tick", lambda self: calls.update([self]) or tick(self))
     monkeypatch.setattr(Node, "receive", lambda self, *frame: calls.update([self]) or receive(self, *frame))
     async with cluster_with(lease_reads=False) as cluster:
         leader = await cluster.leader()
@@ -64,7 +64,7 @@ async def test_an_idle_follower_gets_few_messages_and_no_ticks(
         followers = [node for node_id, node in cluster.nodes.items() if node_id != leader]
         heartbeats, clock_readings = 23, 4 * len(followers)
         for node in followers:
-            assert calls[node.raft] == 0
+            assert calls[node._raft] == 0
             assert 0 < calls[node] <= heartbeats + clock_readings
 
 
@@ -73,8 +73,8 @@ async def test_sleeping_nodes_replace_a_silent_leader_soon_but_only_after_its_le
     idle_s: float, monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
     woken: list[None] = []
-    tick = RaftActor.tick
-    monkeypatch.setattr(RaftActor, "tick", lambda self: woken.append(tick(self)))
+    tick = RaftActor._post_tick
+    monkeypatch.setattr(RaftActor, "_post_tick", lambda self: woken.append(tick(self)))
     async with cluster_with(lease_reads=True) as cluster:
         leader = await cluster.leader()
         await trio.sleep(1.5)

@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
-from mynode.actors.auxiliary import collector
+from mynode.actors.jobs import collector
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError, QueryCanceledError
 from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
@@ -365,16 +365,16 @@ async def test_a_sort_that_is_ended_leaves_no_file(autojump_clock, monkeypatch, 
 
 
 def put_far_away(monkeypatch, cluster, leader, round_trip_s):
-    """Delay the errands of one follower to the other. Returns the nodes that it asks."""
-    errands, asked = cluster.nodes[leader % 3 + 1].errands, []
-    ask = errands._ask
+    """Delay the requests of one follower to the other. Returns the nodes that it asks."""
+    client, asked = cluster.nodes[leader % 3 + 1]._client, []
+    ask = client.ask
 
-    async def delayed(node, errand):
+    async def delayed(node, request):
         asked.append(node)
         await trio.sleep(0 if node == leader else round_trip_s)
-        return await ask(node, errand)
+        return await ask(node, request)
 
-    monkeypatch.setattr(errands, "_ask", delayed)
+    monkeypatch.setattr(client, "ask", delayed)
     return asked
 
 

@@ -144,9 +144,9 @@ async def test_announced_lock_of_a_live_transaction_survives_doubt(nursery, auto
         slow_disks(cluster, 0.05)
         writing = other.begins("UPDATE t SET n = 0 WHERE id = 3")
         await trio.sleep(5 * LATENCY_S)
-        client = cluster.nodes[user.node].locks._client
+        client = cluster.nodes[user.node]._locks._client
         client.follow(client._term)  # As after a lost message.
-        cluster.nodes[user.node].locks._post_wake_up()
+        cluster.nodes[user.node]._locks._post_wake_up()
         await trio.sleep(3 * LATENCY_S)
         assert await user("SELECT id FROM u") == []
         await writing.result(5)

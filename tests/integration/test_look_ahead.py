@@ -9,11 +9,9 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors.log_store import LogStoreActor, inline
-from mynode.actors.plumbing.clear_gate import ClearGate
-from mynode.actors.plumbing.health import Health
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
     LOG_INBOX,
@@ -27,6 +25,9 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.raft import RaftActor
+from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.health import Health
+from mynode.actors.shared.links import PeerLinks
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.limits import MAX_LOAD_BYTES, MAX_UNAPPLIED_BYTES, MIB, TICK_MS
 from mynode.mvcc.view import ReadView
@@ -61,6 +62,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
     raft = RaftActor(
         core,
         inbox=raft_inbox,
+        published=PublishedRaft(core.standing(), core.membership),
         log_store=log_inbox,
         state_machine=state_inbox,
         locks=Inbox(RAFT_INBOX),
@@ -71,7 +73,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         clock=trio.current_time,
         now_ms=lambda: 0,
         health=Health(),
-        ticker=(ticker := Ticker(TICK_MS / 1000)),
+        ticker=Ticker(TICK_MS / 1000),
         tracer=lonely_tracer(),
         gate=ClearGate(),
         space=Mock(is_tight=False),
@@ -79,7 +81,6 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
     async with trio.open_nursery() as nursery:
         nursery.start_soon(LogStoreActor(raft_log, inbox=log_inbox, raft=raft_inbox, run_blocking=inline).run)
         nursery.start_soon(raft.run)
-        nursery.start_soon(ticker.run, raft.tick)
         applied = 0
         while applied < ENTRIES:
             await trio.sleep(10)

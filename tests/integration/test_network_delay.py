@@ -91,10 +91,10 @@ async def test_a_follower_asks_once_for_the_numbers_of_many_rows(
     places, nursery, autojump_clock, connect, monkeypatch, way
 ):
     cluster, leader, follower = places
-    client, errands = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower].errands
+    client, counters = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower]._counters
     await SqlClient(cluster.nodes[leader]).execute("SELECT count(nextval('t_id_seq')) FROM generate_series(1, 999)")
-    asked, ask = [], errands.ask
-    monkeypatch.setattr(errands, "ask", lambda errand: asked.append(errand.count) or ask(errand))
+    asked, ask = [], counters.ask
+    monkeypatch.setattr(counters, "ask", lambda request: asked.append(request.count) or ask(request))
     await client.sql("BEGIN")
     assert (await client.ask(MANY_ROWS[way]))[-1] == "ZT"
     assert asked == [ROWS]
@@ -116,9 +116,9 @@ async def test_it_asks_for_no_numbers_that_the_rows_do_not_need(
 ):
     """Others could take numbers before it returns them, which would leave a large gap."""
     cluster, _, follower = places
-    client, errands = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower].errands
-    asked, ask = [], errands.ask
-    monkeypatch.setattr(errands, "ask", lambda errand: asked.append(errand.count) or ask(errand))
+    client, counters = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower]._counters
+    asked, ask = [], counters.ask
+    monkeypatch.setattr(counters, "ask", lambda request: asked.append(request.count) or ask(request))
     await client.sql("BEGIN")
     assert (await client.ask(statements))[-1] == "ZT"
     assert asked == [1]

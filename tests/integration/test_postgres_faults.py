@@ -8,7 +8,7 @@ from struct import pack
 import pytest
 import trio
 
-from mynode.actors.plumbing.turns import Turns
+from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import NodeBusyError
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
@@ -97,14 +97,14 @@ async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clo
 async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump_clock, connect, monkeypatch, sent):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
         client = await connect(server_on(cluster, user.node, nursery))
-        front, begin = cluster.nodes[user.node].front, Turns.begin
+        front, begin = cluster.nodes[user.node].front, Scheduler.begin
 
         async def after_others(turns, seat):  # The node is busy: a statement that runs alone waits 1 s for its turn.
             await trio.sleep(1)
             await begin(turns, seat)
 
-        monkeypatch.setattr(Turns, "begin", after_others)
-        front._services.turns.is_busy = lambda: True
+        monkeypatch.setattr(Scheduler, "begin", after_others)
+        front._services.scheduler.is_busy = lambda: True
         await client.send(sent)
         (slot,) = front._slots[client.session.connection].values()
         data = slot.session.session.data
@@ -112,7 +112,7 @@ async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump
             await trio.sleep(0.01)
         client.session.cancel()  # as for a CancelRequest
         assert (await client.replies())[-2:] == ["57014", "ZI"]
-        front._services.turns.is_busy = lambda: False
+        front._services.scheduler.is_busy = lambda: False
         assert (await client.ask(run("INSERT INTO t VALUES (30, 0)")))[0] == "INSERT 0 1"
         await client.stream.aclose()
         await trio.sleep(1)

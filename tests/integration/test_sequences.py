@@ -6,7 +6,7 @@ import pytest
 import trio
 
 import mynode
-from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
+from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
@@ -148,15 +148,15 @@ async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_
         await clients[1].execute(INSERT, timeout_s=20)
 
 
-def test_errands_between_nodes_are_checked():
+def test_requests_between_nodes_are_checked():
     numbering = Numbering(1, -1, -(2**63), 5, False)
     messages = (
-        ErrandRequest(1, TakeNumbers(7, numbering, 3)),
-        ErrandRequest(2, WriteState(7, numbering, SequenceState(4, True))),
-        ErrandResponse(1, Grant(5, 3, 90)),
+        ClusterRequest(1, TakeNumbers(7, numbering, 3)),
+        ClusterRequest(2, WriteState(7, numbering, SequenceState(4, True))),
+        ClusterResponse(1, Grant(5, 3, 90)),
     )
     assert decode_peer_messages(b"\x93" + b"".join(encode_peer_messages(messages))) == messages
-    (too_many,) = encode_peer_messages([ErrandRequest(1, TakeNumbers(7, numbering, 2**40))])
+    (too_many,) = encode_peer_messages([ClusterRequest(1, TakeNumbers(7, numbering, 2**40))])
     with pytest.raises(ProtocolViolationError):
         decode_peer_messages(b"\x91" + too_many)
 

@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.turns import Seat, Turns
+from mynode.actors.shared.scheduler import Scheduler, Seat
 from mynode.base.errors import NoQuorumError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.pausing import counted_turns
 from mynode.base.sql_errors import (
@@ -117,11 +117,11 @@ MINUTE = f"SELECT count(*) FROM t WHERE id NOT IN ({', '.join(map(str, range(1_0
 def _long_pauses(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
     """The first two pauses of each statement take half a minute."""
 
-    async def pause(_: Turns, seat: Seat) -> None:
+    async def pause(_: Scheduler, seat: Seat) -> None:
         seat.turns += 1
         await trio.sleep(30 if seat.turns <= 2 else 0)
 
-    monkeypatch.setattr(Turns, "next", pause)
+    monkeypatch.setattr(Scheduler, "next", pause)
     with counted_turns(1_000):
         yield
 

@@ -7,8 +7,8 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors.plumbing.connection import REFUSALS
-from mynode.actors.plumbing.turns import Seat, Turns
 from mynode.actors.protocol import FRONT_REQUESTS, ApplyEntries, StateMessage
+from mynode.actors.shared.scheduler import Scheduler, Seat
 from mynode.base.errors import QueryCanceledError
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
@@ -78,7 +78,7 @@ async def test_a_cancel_reaches_a_statement_that_waits_for_its_turn(autojump_clo
 async def test_a_statement_that_never_gets_its_turn_says_why(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def wait_for_ever(turns: Turns, seat: Seat) -> None:
+    async def wait_for_ever(scheduler: Scheduler, seat: Seat) -> None:
         await trio.sleep_forever()
 
     async with trio.open_nursery() as nursery:
@@ -87,8 +87,8 @@ async def test_a_statement_that_never_gets_its_turn_says_why(
         client = SqlClient(node)
         await client.execute("SELECT 1")
         with monkeypatch.context() as busy:
-            busy.setattr(node._turns, "is_busy", lambda: True)
-            busy.setattr(Turns, "begin", wait_for_ever)
+            busy.setattr(node._scheduler, "is_busy", lambda: True)
+            busy.setattr(Scheduler, "begin", wait_for_ever)
             with pytest.raises(QueryCanceledError, match="statement timeout"):
                 await client.execute("SELECT 2")
         assert await client.execute("SELECT 3") == [(3,)]

@@ -39,7 +39,7 @@ async def test_in_the_first_batch_of_a_new_leader(nursery, autojump_clock, sql, 
         await trio.sleep(1)
         for clock in cluster.clocks.values():
             clock.disk_delay_s = 0.02
-        core = cluster.nodes[admin.node].raft._core
+        core = cluster.nodes[admin.node]._raft._core
         changing, last = admin.begins(change), core.last_index
         while core.last_index == last:  # noqa: ASYNC110
             await trio.sleep(LATENCY_S)

@@ -72,7 +72,7 @@ async def test_spans_reach_a_collector_that_was_down(
         await cluster.start_all()
         node = cluster.nodes[await cluster.leader()]
         identity = NodeIdentity("test", node.node_id)
-        nursery.start_soon(spans.export_spans, "http://localhost", identity, node.registry, node.tracer)
+        nursery.start_soon(spans.export_spans, "http://localhost", identity, node.tracer)
         client = SqlClient(node)
         await client.execute("SET tracing = on")
         with capture_logs() as logs:

@@ -23,7 +23,7 @@ import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
-from mynode.actors.auxiliary.collector import CollectorActor
+from mynode.actors.jobs.collector import Collector
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
@@ -342,7 +342,7 @@ BUGS = {
         Bug("a scan overlooks what is not folded yet", OverlaidTree, "leaves", "if not overlays", "if True", LARGE),
         Bug("a fold overwrites later writes", Staging, "_write", "key not in later", "True", LARGE),
         Bug("a restart forgets what is not folded yet", Staging, "__init__", "overlays_of(tree)", "()", LARGE),
-        Bug("abandoned parts stay", CollectorActor, "_look", "await self._give_up_staged()", "pass", LARGE),
+        Bug("abandoned parts stay", Collector, "_look", "await self._give_up_staged()", "pass", LARGE),
     ],
     "client": [
         Bug(

@@ -15,12 +15,12 @@ class LocalNumbers:
     def take(self, counter, numbering, count):
         return self.keeper.take(counter, numbering, count)
 
-    def ask(self, errand):
-        decided = self.keeper.decide(errand, self._newest_view())
+    def ask(self, request):
+        decided = self.keeper.decide(request, self._newest_view())
         if not isinstance(decided, Reservation):
             return decided
         self._commit(decided.transaction)
-        return self.keeper.reserved(errand, decided, self._newest_view().version)
+        return self.keeper.reserved(request, decided, self._newest_view().version)
 
     def give_back(self, returned):
         self.keeper.take_back(returned)

@@ -12,8 +12,8 @@ from mynode.base.limits import MAX_CLOCK_DRIFT_PERCENT, TICK_MS
 class DriftingClocks:
     """True time, and clocks that go at rates of their own, as different as leases allow for.
 
-    Ticks are those of `RaftActor.tick`: never before their time; one that is late does not move the next one, which so
-    may follow at once; those that a node did not take are not made up for.
+    Ticks are those of the actor raft: never before their time; one that is late does not move the next one, which
+    so may follow at once; those that a node did not take are not made up for.
     """
 
     def __init__(self, nodes: Iterable[NodeId], random: Random) -> None:

@@ -1,38 +1,27 @@
-"""The map of a node: every actor, the messages in its inbox, their senders, and what happens if the inbox is full.
+"""The map of a node: every actor, the messages in its inbox, and what happens when it is full.
 
-| actor          | messages         | senders                               | capacity         | when full           |
-|----------------|------------------|---------------------------------------|------------------|---------------------|
-| rpc_front      | `FrontMessage`   | connections, sql_session, batcher,    | `FRONT_REQUESTS` | statements refused  |
-|                |                  | raft, peers, and answers to its asks  |                  |                     |
-| sql_session ×n | `RunAlone`       | rpc_front                             | one              | never               |
-| batcher        | `BatcherMessage` | rpc_front, locks, peers, its asks     | `BATCHER_INBOX`  | jobs run alone      |
-| locks          | `LocksMessage`   | rpc_front, sql_session, raft, peers   | `PEER_INBOX_…`   | peers' ones dropped |
-| raft           | `RaftMessage`    | rpc_front, sql_session, batcher,      | `RAFT_INBOX`     | asks refused, the   |
-|                |                  | locks, peers, log_store, ticker,      |                  | rest dropped        |
-|                |                  | state_machine, checkpointer           |                  |                     |
-| log_store      | `LogMessage`     | raft, services, checkpointer          | `LOG_INBOX`      | offered again later |
-| checkpointer   | `PagesMessage`   | raft                                  | `PAGES_INBOX`    | offered again later |
-| state_machine  | `StateMessage`   | raft, sql_session, locks, rpc_front,  | `STATE_INBOX`    | the sender waits,   |
-|                |                  | checkpointer                          |                  | or is refused       |
-| peer_link ×n   | `PeerBatch`      | raft, locks, batcher, rpc_front,      | `PEER_OUTBOX_…`  | dropped             |
-|                |                  | errands, timekeeper                   |                  |                     |
-| errands        | errands, results | sql_session, numbers, peers           | two a session    | asked again later   |
-| numbers        | `NumberMessage`  | errands                               | one a session    | asked again later   |
-| switchboard    | `Diverted`       | rpc_front, sql_session                | two a session    | never               |
-| formats        | nothing          |                                       |                  |                     |
-| timekeeper     | nothing          |                                       |                  |                     |
-| sweeper        | nothing          |                                       |                  |                     |
+| actor            | messages           | a refused `offer` means that            | may wait for the inbox of      |
+|------------------|--------------------|-----------------------------------------|--------------------------------|
+| rpc_front        | `FrontMessage`     | the statement is refused                |                                |
+| sql_session ×n   | `RunAlone`         |                                         | state_machine                  |
+| batcher          | `BatcherMessage`   | the statement runs alone                |                                |
+| locks            | `LocksMessage`     | a peer's message is lost, and repeated  |                                |
+| checkpointer     | `PagesMessage`     | the sender offers it again later        | log_store, raft, state_machine |
+| log_store        | `LogMessage`       | the sender offers it again later        | raft                           |
+| raft             | `RaftMessage`      | a request fails, or a message is lost   | state_machine                  |
+| state_machine    | `StateMessage`     | the request fails                       |                                |
+| peer_link ×n     | `PeerBatch`        | the messages are lost                   |                                |
+| cluster_requests | `RequestsMessage`  | the asker gets `NotHere`, and retries   |                                |
+| sequences        | `SequencesMessage` | the asker gets `NotHere`, and retries   |                                |
+| sweeper          | `WakeUp`           | it is about to wake anyway              |                                |
 
-Senders may wait for a full inbox only along these arrows, so no two actors can wait for each other: checkpointer →
-log_store, and sql_session or raft → state_machine. In the other direction nothing waits. A `Reply` always has room for
-its answer, and raft never waits for the disk: if log_store or checkpointer is full, raft keeps the message and tries
-again at its next turn. So raft always reads its inbox soon. `RAFT_RESERVED` slots of that inbox are reserved for
-messages that must not be refused. For rpc_front and locks, the capacity counts only for what comes from outside the
-node; the node's own messages are few for each session, and always fit.
+The last column only points down the table, so no two actors can wait for each other. Raft never waits for the disk: if
+log_store or checkpointer is full, it keeps the message. A `Reply` always has room for its answer. Messages that must
+not be lost use the reserve of an inbox; see `mailbox.Inbox`.
 
 A message hands over whatever is mutable in it: the sender does not use it again. The exceptions are the `Reply` in a
-request, which is answered once, and the `Interruption` of a statement. Every request is answered exactly once,
-even at shutdown: an actor that ends answers its open requests and those in its inbox with `ShuttingDownError`.
+request, which is answered at most once, and the `Interruption` of a statement. When raft, locks or state_machine ends,
+it answers its open requests and those in its inbox with an error. Whoever asks another node has a time limit.
 """
 
 from __future__ import annotations
@@ -42,14 +31,14 @@ from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
 
+from mynode.actors.plumbing.cluster_messages import ClusterMessage, RequestBody, Result
 from mynode.actors.plumbing.connection import Connection
-from mynode.actors.plumbing.errand_messages import Result
 from mynode.actors.plumbing.mailbox import Forwarded, Reply
 from mynode.actors.plumbing.ports import PeerMessage, Refuse
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
-from mynode.base.limits import MAX_LOG_MARGIN_BYTES, MAX_SESSIONS, PEER_INBOX_MESSAGES
+from mynode.base.limits import COUNTERS_IN_MEMORY, MAX_LOG_MARGIN_BYTES, MAX_PEERS, MAX_SESSIONS, PEER_INBOX_MESSAGES
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -57,6 +46,7 @@ from mynode.raft.effects import InstallSnapshot, Load, LoadSnapshot, Offered, Pe
 from mynode.raft.events import Compacted, PeerIntroduced, SnapshotInstalled, SnapshotLoaded, SnapshotStored
 from mynode.raft.membership import Membership, MembershipChange
 from mynode.raft.messages import Entry, Message, Proposal
+from mynode.relation.counter_records import CounterRequest, ReturnNumbers
 from mynode.session.api import SessionRequest, StatementRequest
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.sql.functions.lock_questions import LockQuestion
@@ -72,11 +62,18 @@ PAGES_INBOX: Final = 64
 STATE_INBOX: Final = 2 * MAX_SESSIONS
 FRONT_REQUESTS: Final = 2 * MAX_SESSIONS
 BATCHER_INBOX: Final = 2 * MAX_SESSIONS
-RAFT_RESERVED: Final = MAX_SESSIONS + 2 * LOG_INBOX + PAGES_INBOX + 256
-"""Slots in raft's inbox for one `AbandonProposal` of each session and of the batcher, for `AdmitProposals`, and for the
-answers of log_store, checkpointer and state_machine.
+LOCKS_INBOX: Final = PEER_INBOX_MESSAGES
+REQUESTS_INBOX: Final = 2 * MAX_PEERS * MAX_SESSIONS
+SEQUENCES_INBOX: Final = MAX_PEERS * MAX_SESSIONS + COUNTERS_IN_MEMORY
+RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES
+RAFT_RESERVE: Final = MAX_SESSIONS + SEQUENCES_INBOX + 2 * LOG_INBOX + PAGES_INBOX + 256
+"""For one `AbandonProposal` of each proposer, for `AdmitProposals`, and for the answers of log_store, checkpointer and
+state_machine.
 """
-RAFT_INBOX: Final = 2 * MAX_SESSIONS + PEER_INBOX_MESSAGES + RAFT_RESERVED
+SESSIONS_RESERVE: Final = 2 * RAFT_INBOX + 16 * MAX_SESSIONS
+"""In the inboxes of rpc_front, batcher and locks: for the few messages that a session has on their way, and for what
+raft passes on in two steps. These actors take their messages as soon as they have handled the previous ones.
+"""
 
 
 # --- to raft ---------------------------------------------------------------------------------------------------------
@@ -135,6 +132,10 @@ class LinkBroken(Frozen):
     """The link to the peer broke: messages on their way may be lost."""
 
     peer: NodeId
+
+
+class AddressesChanged(Frozen):
+    """A peer has announced its address, so the members' addresses for clients may have changed."""
 
 
 class PersistDone(Frozen):
@@ -213,6 +214,7 @@ RaftMessage: TypeAlias = (
     | ProposalTurnedAway
     | LinkBroken
     | PeerIntroduced
+    | AddressesChanged
     | PersistDone
     | LoadDone
     | DiskFull
@@ -286,10 +288,16 @@ LogMessage: TypeAlias = AppendPersists | Load | LogStatusAsk | CutLog | FinishIn
 
 
 class LookAtPages(Frozen):
-    """Ends the checkpointer's wait, because a compaction is wanted. It is dropped if the inbox is full."""
+    """Ends the checkpointer's wait, because the disk is short of room."""
 
 
-PagesMessage: TypeAlias = LoadSnapshot | StoreSnapshotChunk | InstallSnapshot | LookAtPages
+class WantCompaction(Frozen):
+    """For VACUUM FULL: compact thoroughly once this version is applied, then publish the version."""
+
+    version: LogIndex
+
+
+PagesMessage: TypeAlias = LoadSnapshot | StoreSnapshotChunk | InstallSnapshot | LookAtPages | WantCompaction
 """The first three are effects of the raft core, answered with its events `SnapshotLoaded`, `SnapshotStored` and
 `SnapshotInstalled`."""
 
@@ -360,10 +368,10 @@ class Unlock(Frozen):
 
 
 class LookAtLocks(Frozen):
-    """From errands. The answer is `NotHere` unless this node has the cluster's lock table."""
+    """From cluster_requests. The answer is `NotHere` unless this node has the cluster's lock table."""
 
     question: LockQuestion
-    answer: Callable[[Result], object]
+    reply: Reply[Result]
 
 
 class LocksFromPeer(Frozen):
@@ -439,6 +447,52 @@ class SessionsWait(Frozen):
 
 
 BatcherMessage: TypeAlias = Jobs | SessionsWait | WakeUp | Forwarded[Any]
+
+
+# --- to cluster_requests ---------------------------------------------------------------------------------------------
+
+
+class AskNode(Frozen):
+    """Have this node or another carry out a request. Without `reply`, nobody wants the result."""
+
+    node: NodeId
+    body: RequestBody
+    reply: Reply[Result] | None
+
+
+class RequestsFromPeer(Frozen):
+    """A request or a response of another node."""
+
+    sender: NodeId
+    message: ClusterMessage
+
+
+class FoundSilent(Frozen):
+    """These nodes have not answered in time. They are published as silent until they send something."""
+
+    nodes: frozenset[NodeId]
+
+
+RequestsMessage: TypeAlias = AskNode | RequestsFromPeer | FoundSilent | WakeUp | Forwarded[Result]
+
+
+# --- to sequences ----------------------------------------------------------------------------------------------------
+
+
+class SequenceAsk(Frozen):
+    """From cluster_requests. The answer is `NotHere` unless this node leads."""
+
+    request: CounterRequest
+    reply: Reply[Result]
+
+
+class ReleaseSequences(Frozen):
+    """Before a planned change of leader: try to store the exact states, so that the sequences have no gaps."""
+
+    done: trio.Event
+
+
+SequencesMessage: TypeAlias = SequenceAsk | ReturnNumbers | ReleaseSequences
 
 
 # --- to sql_session --------------------------------------------------------------------------------------------------

@@ -9,21 +9,16 @@ from typing import Final, assert_never
 
 import structlog
 import trio
-from trio_util import AsyncValue
 
-from mynode.actors.auxiliary.space import SpaceActor
-from mynode.actors.auxiliary.tracer import Tracer
-from mynode.actors.plumbing.clear_gate import ClearGate
-from mynode.actors.plumbing.health import Health, Trouble
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.operators import OperatorAsks
 from mynode.actors.plumbing.ports import Refuse
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
-    RAFT_RESERVED,
     AbandonProposal,
+    AddressesChanged,
     AdmitProposals,
     Appended,
     AppendPersists,
@@ -54,6 +49,11 @@ from mynode.actors.protocol import (
     TickNow,
     TransferAsk,
 )
+from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.health import Health, Trouble
+from mynode.actors.shared.links import PeerLinks
+from mynode.actors.shared.space import DiskSpace
+from mynode.actors.shared.tracer import Tracer
 from mynode.base.errors import (
     DiskFullError,
     MyNodeError,
@@ -74,7 +74,6 @@ from mynode.raft.effects import (
     LeaderChange,
     Load,
     Persist,
-    RaftStatus,
     Rejected,
     RejectReason,
     Role,
@@ -98,11 +97,6 @@ _HEARTBEATS: Final = frozenset((Heartbeat, HeartbeatResponse))
 class RaftActor:
     """Steps the core with all waiting messages at once, then carries out its effects. Never waits for the disk.
 
-    Attributes:
-        membership: the configuration in use on this node.
-        known_members: the members as clients see them.
-        removed: set when the node is no longer a member, so that it must stop.
-
     Invariants:
     - `_proposers` holds the proposals of this node that are neither committed nor rejected, `_readers` the reads whose
       index is not known yet.
@@ -119,6 +113,7 @@ class RaftActor:
         core: RaftCore,
         *,
         inbox: Inbox[RaftMessage],
+        published: PublishedRaft,
         log_store: Inbox[LogMessage],
         state_machine: Inbox[StateMessage],
         locks: Inbox[LocksMessage],
@@ -133,7 +128,7 @@ class RaftActor:
         tracer: Tracer,
         ticker: Ticker,
         gate: ClearGate,
-        space: SpaceActor,
+        space: DiskSpace,
     ) -> None:
         """`clock` measures leases and round trips in seconds, and must never stop. `now_ms` dates new entries."""
         self._core = core
@@ -149,9 +144,9 @@ class RaftActor:
         self._space = space
         self._front = front
         self._links = links
-        self.membership = core.membership
-        links.update(self.membership)
-        self.known_members: AsyncValue[KnownMembers] = AsyncValue(self._known_members())
+        self._published = published
+        links.update(published.membership)
+        self._publish_members()
         self._newest = newest
         self._proposers: dict[ProposalId, Reply[Outcome | TurnedAway]] = {}
         self._readers: dict[int, list[Reply[ReadView]]] = {}
@@ -185,13 +180,15 @@ class RaftActor:
         self._admitting: Term | None = None
         """The term of the `AdmitProposals` in the running step, or of the clear gate that proposals have passed."""
         self._last_leader: NodeId | None = None
-        self.leader_changes = 0
-        self.leader: AsyncValue[LeaderChange | None] = AsyncValue(None)
-        self.removed = trio.Event()
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
-        more_committed = False
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._ticker.run, self._post_tick)
+            await self._take_messages()
+
+    async def _take_messages(self) -> None:
+        more_committed, published = False, self._published
         try:
             while True:
                 batch = self._inbox.clear() if more_committed else await self._inbox.drain()
@@ -207,11 +204,11 @@ class RaftActor:
                 if more_committed:
                     await trio.lowlevel.checkpoint()
                 if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
-                    self._calm_ticks = 0
+                    self._calm_ticks, published.is_idle = 0, False
                     self._ticker.wake()
-                elif has_tick and self.is_idle() and (ticks := self._core.quiet_ticks()) > 1:
+                elif has_tick and published.is_idle and (ticks := self._core.quiet_ticks()) > 1:
                     self._ticker.sleep(ticks)
-                elif not self._tick_waits and (known := self.leader.value) and known.role is not Role.LEADER:
+                elif not self._tick_waits and (known := published.leader.value) and known.role is not Role.LEADER:
                     self._ticker.prolong(self._core.quiet_ticks())
         finally:
             self._refuse_all()
@@ -224,6 +221,7 @@ class RaftActor:
         clock_ms = 1_000 * self._clock()
         clear_in = None if self._locks else self._gate.term  # Requests that wait there come first.
         effects = self._core.step(events_, clock_ms, self._now_ms, clear_in)
+        self._published.standing = self._core.standing()
         if effects.admitted and clear_in is not None:
             self._admitting = clear_in
         if abandoned:
@@ -235,22 +233,10 @@ class RaftActor:
                 meanwhile(view)
         return effects.more_committed
 
-    def tick(self) -> None:
+    def _post_tick(self) -> None:
         """Post a tick, unless the last one still waits: a busy node must not believe that its leader was silent."""
         if not self._tick_waits:
-            self._tick_waits = self._inbox.post(TickNow(), leave=RAFT_RESERVED)
-
-    def status(self) -> RaftStatus:
-        """The core's status, for simulations. Other callers send `RaftStatusAsk`."""
-        return self._core.status()
-
-    def is_idle(self) -> bool:
-        """Whether there has been nothing but heartbeats for a while."""
-        return self._calm_ticks > ELECTION_TICKS
-
-    def has_lease(self) -> bool:
-        """See `RaftCore.has_lease`."""
-        return self._core.has_lease()
+            self._tick_waits = self._inbox.offer(TickNow())
 
     # --- from messages to events -------------------------------------------------------------------------------------
 
@@ -300,6 +286,8 @@ class RaftActor:
                     self._locks.post(message)
                 case events.SnapshotLoaded() | events.SnapshotStored() | events.SnapshotInstalled():
                     steps.append(message)
+                case AddressesChanged():
+                    self._publish_members()
                 case Applied():
                     self._unapplied_halves -= 1
                 case TickNow():
@@ -366,6 +354,7 @@ class RaftActor:
     def _tick(self, abandoned: list[ProposalId]) -> list[events.Event]:
         self._tick_waits = False
         self._calm_ticks += 1
+        self._published.is_idle = self._calm_ticks > ELECTION_TICKS
         steps: list[events.Event] = [events.Tick(), *self._forget_abandoned_reads()]
         if self._is_time_to_give_up():
             abandoned.extend(id_ for id_ in self._proposers if id_ in self._aged)
@@ -386,8 +375,7 @@ class RaftActor:
 
         This happens every `PATIENCE_TICKS` while there is no leader or the disk is full, since another node may work.
         """
-        change = self.leader.value
-        if change is not None and change.leader is not None and not self._is_disk_full:
+        if self._published.leader_id is not None and not self._is_disk_full:
             self._leaderless_ticks = 0
             self._aged.clear()
             return False
@@ -404,9 +392,9 @@ class RaftActor:
 
     def _carry_out(self, effects: Effects) -> None:
         if effects.membership is not None:
-            self.membership = effects.membership
+            self._published.membership = effects.membership
             self._links.update(effects.membership)
-            self.addresses_changed()
+            self._publish_members()
         for objection in effects.objections:
             self._streams[objection.sender](objection.reason)
         if effects.persist is not None:
@@ -444,26 +432,23 @@ class RaftActor:
         if effects.offered:
             self._locks.post(OfferProposals(effects.offered))
         self._operators.carry_out(effects)
-        if effects.removed and not self.removed.is_set():
+        if effects.removed and not self._published.removed.is_set():
             log.error("this node was removed from the cluster", node=self._core.status().node_id)
-            self.removed.set()
+            self._published.removed.set()
 
-    def addresses_changed(self) -> None:
-        """Update `known_members`."""
-        self.known_members.value = self._known_members()
-
-    def _known_members(self) -> KnownMembers:
-        membership = self.membership
+    def _publish_members(self) -> None:
+        membership = self._published.membership
         addresses = [self._links.address(voter, membership) for voter in membership.voters]
-        return KnownMembers(self._core.membership_index, tuple(str(each) for each in addresses if each is not None))
+        known = tuple(str(each) for each in addresses if each is not None)
+        self._published.known_members.value = KnownMembers(self._core.membership_index, known)
 
     def _hand_to_log_store(self) -> None:
         """Send work to log_store. If its inbox is full, try again with the next messages, at the latest with a tick."""
         if self._unpersisted and not self._disk_is_busy:
-            self._disk_is_busy = self._log_store.post(AppendPersists(tuple(self._unpersisted)))
+            self._disk_is_busy = self._log_store.offer(AppendPersists(tuple(self._unpersisted)))
             if self._disk_is_busy:
                 self._unpersisted.clear()
-        while self._loads and self._log_store.post(self._loads[0]):
+        while self._loads and self._log_store.offer(self._loads[0]):
             self._loads.popleft()
 
     def _cut_log(self, checkpoint: CheckpointDone) -> None:
@@ -481,7 +466,7 @@ class RaftActor:
         if self._install is not None and self._install[0] <= self._durable:
             work.append(self._install[1])
             self._install = None
-        while work and self._checkpointer.post(work[0]):
+        while work and self._checkpointer.offer(work[0]):
             work.popleft()
 
     def _hand_over(self, effects: Effects) -> None:
@@ -546,8 +531,7 @@ class RaftActor:
                 self._proposers.pop(id_).answer(self._unknown())
 
     def _unknown(self) -> OutcomeUnknownError:
-        leader = self.leader.value
-        cause = "no quorum" if leader is None or leader.leader is None else "the cluster is slow"
+        cause = "no quorum" if self._published.leader_id is None else "the cluster is slow"
         if self._is_disk_full:
             cause = "this node's disk is full"
         return OutcomeUnknownError(
@@ -558,14 +542,15 @@ class RaftActor:
     def _announce(self, change: LeaderChange) -> None:
         is_heard = self._core.was_told_to_campaign or self._last_leader == change.leader
         silent = None if is_heard else self._last_leader
-        news = NewLeader(change.term, change.leader, self._core.last_index, tuple(self.membership.members), silent)
+        members = tuple(self._published.membership.members)
+        news = NewLeader(change.term, change.leader, self._core.last_index, members, silent)
         self._locks.post(news)
         self._front.post(news)
         if change.leader is not None:
-            self.leader_changes += 1
+            self._published.leader_changes += 1
             self._last_leader = change.leader
         log.info("leader", term=change.term, leader=change.leader, role=change.role.value)
-        self.leader.value = change
+        self._published.leader.value = change
 
     def _refuse_all(self) -> None:
         """Answer all open requests, because the node is stopping."""

@@ -208,7 +208,7 @@ class RpcFrontActor:
 
     def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         """If the inbox is full, the connection's requests to cancel or close gather in one further message."""
-        if len(self._inbox) < FRONT_REQUESTS and self._inbox.post(Submit(connection, requests)):
+        if self._inbox.offer(Submit(connection, requests)):
             return ()
         if controls := [request for request in requests if not isinstance(request, StatementRequest)]:
             if connection not in self._controls:
@@ -227,7 +227,7 @@ class RpcFrontActor:
 
     async def cancel_elsewhere(self, pid: int, secret: int) -> None:
         """See `SessionPort.cancel_elsewhere`."""
-        await self._services.errands.cancel_elsewhere(pid, secret)
+        await self._services.cluster.cancel_elsewhere(pid, secret)
 
     def _closed(self, connection: Connection) -> None:
         self._followers.discard(connection)
@@ -271,7 +271,7 @@ class RpcFrontActor:
                         if not (waits.ready or self._startable):
                             break
                     if (is_unfinished := waits.wait_for_raft) or self._replies:
-                        self._services.turns.note_short_work(self._now(), is_unfinished=is_unfinished)
+                        self._services.scheduler.note_short_work(self._now(), is_unfinished=is_unfinished)
                     self._send_replies()
                     self._shared.reads.clear()
                     self._alarms.set(self._wake_up, waits.deadline)
@@ -347,7 +347,7 @@ class RpcFrontActor:
 
     async def _work(self) -> None:
         """Continue the short statements that have their answers, then begin new statements."""
-        is_busy = self._services.turns.is_busy
+        is_busy = self._services.scheduler.is_busy
         if self._waits.ready:
             ready, self._waits.ready, now = self._waits.ready, [], self._now()
             for statement, answer in ready:

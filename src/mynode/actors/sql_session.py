@@ -12,15 +12,15 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.auxiliary.errands import ErrandsActor
-from mynode.actors.auxiliary.tracer import Tracer
-from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.plumbing.cluster_services import ClusterServices
 from mynode.actors.plumbing.driving import back_off, drive
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.open_session import Reason
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import FrontMessage, RunAlone, SessionBack
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.scheduler import Scheduler
+from mynode.actors.shared.tracer import Tracer
 from mynode.base.errors import (
     InvariantViolation,
     MyNodeError,
@@ -31,7 +31,7 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
-from mynode.base.pausing import Errand, GoOn, Pause, paced
+from mynode.base.pausing import GoOn, NodeRequest, Pause, paced
 from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
@@ -76,8 +76,8 @@ class Services(Frozen):
 
     front: Inbox[FrontMessage]
     access: StateAccess
-    errands: ErrandsActor
-    turns: Turns
+    cluster: ClusterServices
+    scheduler: Scheduler
     alarms: Alarms
     tracer: Tracer
     random: Random
@@ -120,7 +120,7 @@ class _Statement:
             self._interruption.request()
         self._set_deadline()
         try:
-            if services.turns.is_busy() and not await self._gets_first_turn():
+            if services.scheduler.is_busy() and not await self._gets_first_turn():
                 opened.connection.refuse(request, self._why_interrupted())
             else:
                 await drive(steps, self._perform if opened.timeouts.logged_s == inf else self._perform_timed)
@@ -145,7 +145,7 @@ class _Statement:
     async def _gets_first_turn(self) -> bool:
         """If not, the statement is refused. But only its session can fail or end a transaction, or settle an entry."""
         with self._until_interrupted() as scope:
-            await self._services.turns.begin(self._open.take_seat())
+            await self._services.scheduler.begin(self._open.take_seat())
         return not scope.cancelled_caught or self._open.is_in_transaction or self._open.session.is_unsure(self._request)
 
     # --- ending early -------------------------------------------------------------------------------------------------
@@ -186,7 +186,7 @@ class _Statement:
     def _why_interrupted(self) -> MyNodeError:
         reason, client_ms = self._interruption.reason, self._request.timeout_ms
         if reason is Reason.MEMORY:
-            return self._services.turns.used_up()
+            return self._services.scheduler.used_up()
         if reason is Reason.CANCEL:
             return QueryCanceledError("canceling statement due to user request")
         if reason is Reason.STOP:
@@ -210,20 +210,20 @@ class _Statement:
 
     # --- effects ------------------------------------------------------------------------------------------------------
 
-    async def _perform_timed(self, effect: SessionEffect | Pause | Errand) -> Answer:
+    async def _perform_timed(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
         began = trio.current_time()
         try:
             return await self._perform(effect)
         finally:
             self._open.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * (trio.current_time() - began))
 
-    async def _perform(self, effect: SessionEffect | Pause | Errand) -> Answer:
+    async def _perform(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
         """Carry out an effect. The common effects avoid a cancel scope, which would double their cost."""
         opened, interruption, access = self._open, self._interruption, self._services.access
         opened.effect = effect
         opened.send_releases()
         if opened.seat is not None and not isinstance(effect, Pause):
-            self._services.turns.leave(opened.seat)
+            self._services.scheduler.leave(opened.seat)
         match effect:
             case Emit(reply) if reply.is_final:
                 self._final = reply
@@ -254,7 +254,7 @@ class _Statement:
                     access.check_own_room()  # The statement's view holds the old pages. The collector has no such view.
                 if isinstance(effect.command, _BULK_COMMANDS):
                     with self._until_interrupted():
-                        await self._services.errands.keep_pace(is_urgent=True)
+                        await self._services.cluster.keep_pace(is_urgent=True)
                 if (now := trio.current_time()) >= self._deadline:
                     interruption.request()
                 if interruption.reason is None or effect.is_clean_up:
@@ -273,7 +273,7 @@ class _Statement:
         raise self._why_interrupted()
 
     async def _wait_for(
-        self, effect: OpenView | ShortEffect | CollectMarks | Emit | Limit | Pause | Errand | Backoff
+        self, effect: OpenView | ShortEffect | CollectMarks | Emit | Limit | Pause | NodeRequest | Backoff
     ) -> Answer:
         opened, services = self._open, self._services
         match effect:
@@ -291,11 +291,11 @@ class _Statement:
                 self._limit_ms = timeout_ms or inf
                 self._set_deadline()
             case Pause():
-                await services.turns.next(opened.take_seat())
-            case Errand():
+                await services.scheduler.next(opened.take_seat())
+            case NodeRequest():
                 if isinstance(effect, WriteState) and effect.state is not None:
                     effect = self._named(effect)
-                result: Answer = await services.errands.perform(effect)
+                result: Answer = await services.cluster.perform(effect)
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)

@@ -9,11 +9,8 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.auxiliary.space import LOOK_AGAIN_S, SpaceActor
-from mynode.actors.auxiliary.tracer import Tracer
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
-from mynode.actors.plumbing.turns import LOOKS
 from mynode.actors.protocol import (
     Applied,
     ApplyEntries,
@@ -25,6 +22,9 @@ from mynode.actors.protocol import (
     ReplaceMachine,
     StateMessage,
 )
+from mynode.actors.shared.scheduler import LOOKS
+from mynode.actors.shared.space import LOOK_AGAIN_S, DiskSpace
+from mynode.actors.shared.tracer import Tracer
 from mynode.base.errors import OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
@@ -62,7 +62,7 @@ class StateMachineActor:
         tracer: Tracer,
         listeners: Listeners | None = None,
         hurry: Callable[[], None] = lambda: None,
-        space: SpaceActor | None = None,
+        space: DiskSpace | None = None,
     ) -> None:
         self._machine = machine
         self._newest = newest
@@ -98,7 +98,7 @@ class StateMachineActor:
                 else:
                     await self._apply(entries)
                 if tell:
-                    self._raft.post(Applied())  # This always fits; see RAFT_RESERVED.
+                    self._raft.post(Applied())
             case OpenViews(at_least, replies):
                 self._waiting.extend((at_least, reply) for reply in replies)
             case RefuseViews(error):
@@ -123,7 +123,7 @@ class StateMachineActor:
             case _:
                 assert_never(message)
 
-    async def _wait_for_room(self, space: SpaceActor) -> None:
+    async def _wait_for_room(self, space: DiskSpace) -> None:
         """Meanwhile, handle the messages that need not follow the entries. A snapshot must, and so ends the wait."""
         await trio.lowlevel.checkpoint()
         while not space.may_apply():

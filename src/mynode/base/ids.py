@@ -29,7 +29,7 @@ ProposalId: TypeAlias = bytes
 
 TRACED: Final = b"\xff"
 """The ids of traced proposals begin with this byte, and are random otherwise. No other id does; see
-`actors.auxiliary.tracer`.
+`actors.shared.tracer`.
 """
 
 SessionId: TypeAlias = bytes

@@ -125,13 +125,11 @@ def turns_passed() -> float:
     return _clock.now() / _clock.turn
 
 
-class Errand(Frozen):
-    """The base class of effects that code below the session layer waits for. `actors.auxiliary.errands` carries them
-    out.
-    """
+class NodeRequest(Frozen):
+    """The base class of effects that code below the session layer waits for. See `actors.plumbing.cluster_services`."""
 
 
-class GoOn(Errand):
+class GoOn(NodeRequest):
     """Asks to go on after a cancel request or `statement_timeout` that a routine handles. Result: whether it may."""
 
 

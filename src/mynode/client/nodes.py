@@ -9,7 +9,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.alarms import Alarms
+from mynode.actors.shared.alarms import Alarms
 from mynode.base.errors import ClientClosedError, ConfigError, ConnectionFailedError, MyNodeError, NotProvenError
 from mynode.base.ids import Version
 from mynode.base.process.forks import Owner

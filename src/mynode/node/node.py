@@ -14,26 +14,23 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.auxiliary.analyzer import AnalyzerActor
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
-from mynode.actors.auxiliary.collector import CollectorActor
-from mynode.actors.auxiliary.errands import ErrandsActor
+from mynode.actors.auxiliary.cluster_requests import ClusterRequestsActor
 from mynode.actors.auxiliary.locks import LocksActor
-from mynode.actors.auxiliary.space import SpaceActor
+from mynode.actors.auxiliary.sequences import SequencesActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
-from mynode.actors.auxiliary.timekeeper import TimekeeperActor
-from mynode.actors.auxiliary.tracer import Tracer
-from mynode.actors.auxiliary.upgrader import UpgraderActor
-from mynode.actors.auxiliary.witness import WitnessActor
+from mynode.actors.jobs.analyzer import Analyzer
+from mynode.actors.jobs.collector import Collector
+from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
-from mynode.actors.plumbing.alarms import Alarms
-from mynode.actors.plumbing.clear_gate import ClearGate
+from mynode.actors.plumbing.cleaner import Cleaner
+from mynode.actors.plumbing.cluster_client import ClusterClient
+from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
+from mynode.actors.plumbing.cluster_services import ClusterServices
 from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.connection import Connection
-from mynode.actors.plumbing.errand_messages import ErrandRequest, ErrandResponse
-from mynode.actors.plumbing.health import Health
-from mynode.actors.plumbing.links import PeerLinks
+from mynode.actors.plumbing.host import NodeHost
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
@@ -50,19 +47,24 @@ from mynode.actors.plumbing.ports import (
     TraceRequest,
     TraceResponse,
 )
+from mynode.actors.plumbing.published import Published, PublishedRaft
 from mynode.actors.plumbing.room import Room
 from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.plumbing.state_access import ProposalIds, StateAccess
 from mynode.actors.plumbing.ticker import Ticker
-from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import (
     BATCHER_INBOX,
     FRONT_REQUESTS,
+    LOCKS_INBOX,
     LOG_INBOX,
     PAGES_INBOX,
     RAFT_INBOX,
-    RAFT_RESERVED,
+    RAFT_RESERVE,
+    REQUESTS_INBOX,
+    SEQUENCES_INBOX,
+    SESSIONS_RESERVE,
     STATE_INBOX,
+    AddressesChanged,
     BatcherMessage,
     ChangeAsk,
     FromPeer,
@@ -79,11 +81,28 @@ from mynode.actors.protocol import (
     ProposalTurnedAway,
     RaftMessage,
     RaftStatusAsk,
+    ReleaseSequences,
+    RequestsFromPeer,
+    RequestsMessage,
+    SequencesMessage,
     StateMessage,
     TransferAsk,
+    WakeUp,
 )
 from mynode.actors.raft import RaftActor
 from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.counters import LeaderCounters
+from mynode.actors.shared.health import Health
+from mynode.actors.shared.links import PeerLinks
+from mynode.actors.shared.pace import Pacer
+from mynode.actors.shared.releases import PeerReleases
+from mynode.actors.shared.scheduler import Scheduler
+from mynode.actors.shared.space import DiskSpace
+from mynode.actors.shared.timekeeper import Timekeeper
+from mynode.actors.shared.tracer import Tracer
+from mynode.actors.shared.witness import Witness
 from mynode.actors.sql_session import Services
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.address import Address
@@ -99,7 +118,7 @@ from mynode.base.errors import (
     ShuttingDownError,
     WrongIncarnationError,
 )
-from mynode.base.ids import Incarnation, NodeId, SessionId
+from mynode.base.ids import Incarnation, NodeId, SessionId, Version
 from mynode.base.limits import (
     CHECKPOINT_ENTRIES,
     PEER_INBOX_MESSAGES,
@@ -113,7 +132,7 @@ from mynode.node.reports import SharedAsk, members_report, status_report
 from mynode.node.surroundings import Surroundings, Timing
 from mynode.raft.config import RaftConfig, Restored
 from mynode.raft.core import RaftCore
-from mynode.raft.effects import RaftStatus, Role, Snapshot
+from mynode.raft.effects import RaftStatus, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message
@@ -149,7 +168,7 @@ class Node:
     Args:
         members: the addresses of a new cluster's first voters, including this node; empty if this node joins a running
             cluster. If the raft log or the checkpoint already has a configuration, that decides who the members are,
-            and `mynode.actors.plumbing.links` explains what the addresses given here still do.
+            and `mynode.actors.shared.links` explains what the addresses given here still do.
         files: the node's open files; the caller closes them.
         checkpoint_entries: a checkpoint begins after this many entries, and this many stay in the log before it.
         timeouts: limits for statements and idle transactions.
@@ -157,6 +176,7 @@ class Node:
         work_bytes: `work_mem`, for sessions that have not set it.
 
     Attributes:
+        raft, newest_view: what raft and state_machine publish.
         displaced: set when a member knows this node with another data directory or a longer log, so that it must stop.
     """
 
@@ -183,47 +203,100 @@ class Node:
         self._surroundings = surroundings
         self._started_s = surroundings.monotonic()
         self.measures = surroundings.measures
-        self.health = Health()
-        self._alarms = Alarms()
-        self._ticker = Ticker(timing.tick_ms / 1000, surroundings.sleep, surroundings.monotonic)
         self.clock = ClusterClock(identity.node_id, now=surroundings.now, monotonic=surroundings.monotonic)
-        self._raft_inbox: Inbox[RaftMessage] = Inbox(RAFT_INBOX)
+        self._engine = SqlEngine()
+        self._make_inboxes()
+        self._links = self._make_links()
+        core, machine = self._restore_core(files), Machine(files.engine)
+
+        self.raft = PublishedRaft(core.standing(), core.membership)
+        self.newest_view = NewestView(machine.view())
+        self._compacted = Published[Version](0)
+        self._silent = Published[frozenset[NodeId]](frozenset())
+        self._upgrade_warnings = Published[tuple[str, ...]](())
+
+        self._make_shared(files, max_memory_bytes, work_bytes)
+        self._make_clients()
+
+        self._log_store = self._make_log_store(files)
+        self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
+        self._raft = self._make_raft(core, checkpoint_entries)
+        self._state_machine = self._make_state_machine(machine)
+        self._locks = self._make_locks()
+        self._batcher = self._make_batcher()
+        self.front = self._make_front()
+        self._make_gauges()
+
+    def _make_inboxes(self) -> None:
+        self._raft_inbox: Inbox[RaftMessage] = Inbox(RAFT_INBOX, RAFT_RESERVE)
         self._log_inbox: Inbox[LogMessage] = Inbox(LOG_INBOX)
         self._state_inbox: Inbox[StateMessage] = Inbox(STATE_INBOX)
         self._pages_inbox: Inbox[PagesMessage] = Inbox(PAGES_INBOX)
-        self._front_inbox: Inbox[FrontMessage] = Inbox(maxsize)
+        self._front_inbox: Inbox[FrontMessage] = Inbox(FRONT_REQUESTS, SESSIONS_RESERVE)
+        self._locks_inbox: Inbox[LocksMessage] = Inbox(LOCKS_INBOX, SESSIONS_RESERVE)
+        self._batcher_inbox: Inbox[BatcherMessage] = Inbox(BATCHER_INBOX, SESSIONS_RESERVE)
+        self._requests_inbox: Inbox[RequestsMessage] = Inbox(REQUESTS_INBOX)
+        self._sequences_inbox: Inbox[SequencesMessage] = Inbox(SEQUENCES_INBOX)
+        self._sweeper_inbox: Inbox[WakeUp] = Inbox(1)
+
+    def _make_shared(self, files: NodeFiles, max_memory_bytes: int, work_bytes: int) -> None:
+        """The objects of `mynode.actors.shared`, and the registry of sessions."""
+        node_id, surroundings, clock = self.node_id, self._surroundings, self.clock
+        self.health = Health()
+        self._alarms = Alarms()
         self._gate = ClearGate()
-        self._locks_inbox: Inbox[LocksMessage] = Inbox(maxsize)
-        self._batcher_inbox: Inbox[BatcherMessage] = Inbox(BATCHER_INBOX)
-        self._links = self._make_links()
-        self._log_store = self._make_log_store(files)
+        self.releases = releases = PeerReleases(node_id, self.raft, self.newest_view)
         self.tracer = Tracer(
-            identity.node_id,
-            now_us=lambda: int(self.clock.now().timestamp() * 1_000_000),
-            post=self._links.post,
-            membership=lambda: self.raft.membership,
+            node_id, now_us=lambda: int(clock.now().timestamp() * 1_000_000), post=self._links.post, raft=self.raft
         )
-        machine = Machine(files.engine)
-        self.newest_view = NewestView(machine.view())
-        self.space = self._make_space(files)
-        allowance = Allowance(TemporaryFiles(files.disk, self.space.check_temporary), self._shares.work, work_bytes)
-        self.registry = SessionRegistry(self.measures, identity.node_id, allowance)
-        self._checkpointer = self._make_checkpointer(files, checkpoint_entries)
-        self.raft = self._make_raft(files, checkpoint_entries)
-        self._timekeeper = TimekeeperActor(
-            self.clock,
+        self.space = space = self._make_space(files)
+        self._witness = witness = Witness(
+            files.disk, raft=self.raft, displaced=self.displaced, run_blocking=surroundings.run_blocking
+        )
+        self._timekeeper = Timekeeper(
+            clock,
             links=self._links,
-            membership=lambda: self.raft.membership,
+            raft=self.raft,
             health=self.health,
-            more=self._testimony,
+            more=lambda peer: (witness.testimony(peer),) if releases.is_current(peer) else (),
         )
-        self._witness = WitnessActor(
-            files.disk, status=self.raft.status, displaced=self.displaced, run_blocking=surroundings.run_blocking
+        self._scheduler = Scheduler(max_memory_bytes, surroundings.memory, surroundings.is_busy, space.drop_cache)
+        self._engine.numbers.source = self._counters = LeaderCounters(
+            self.raft, sequences=self._sequences_inbox, requests=self._requests_inbox
         )
-        self._engine = SqlEngine()
-        self._turns = Turns(max_memory_bytes, surroundings.memory, surroundings.is_busy, self._checkpointer.drop_cache)
-        self._make_transactions()
-        self._state_machine = StateMachineActor(
+        allowance = Allowance(TemporaryFiles(files.disk, space.check_temporary), self._shares.work, work_bytes)
+        host = NodeHost(node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox)
+        self.registry = SessionRegistry(self.measures, node_id, allowance, host)
+
+    def _make_clients(self) -> None:
+        """The objects through which tasks send requests to the actors, and wait for the answers."""
+        self._proposal_ids = ProposalIds(self._surroundings.random)
+        self._access = StateAccess(
+            raft=self._raft_inbox,
+            state_machine=self._state_inbox,
+            locks=self._locks_inbox,
+            newest=self.newest_view,
+            proposal_ids=self._proposal_ids,
+            measures=self.measures,
+            alarms=self._alarms,
+            space=self.space,
+        )
+        self._client = ClusterClient(
+            self.node_id,
+            requests=self._requests_inbox,
+            access=self._access,
+            raft=self.raft,
+            silent=self._silent,
+            now_ms=self.clock.now_ms,
+        )
+        pacer = Pacer(self._client, self.newest_view)
+        self._new_cleaner = partial(
+            Cleaner, access=self._access, client=self._client, pacer=pacer, space=self.space, now_ms=self.clock.now_ms
+        )
+        self._cluster = ClusterServices(self._client, pacer, self._new_cleaner)
+
+    def _make_state_machine(self, machine: Machine) -> StateMachineActor:
+        return StateMachineActor(
             machine,
             inbox=self._state_inbox,
             raft=self._raft_inbox,
@@ -233,21 +306,11 @@ class Node:
             hurry=self._access.hurry,
             space=self.space,
         )
-        self._make_gauges()
-        self.front = self._make_front()
-        self.upgrader = self._make_upgrader()
-        self.registry.backends.older_members = self.upgrader.older_members
-
-    def _is_current(self, peer: NodeId) -> bool:
-        return self.upgrader.is_current(peer)
-
-    def _testimony(self, peer: NodeId) -> tuple[PeerMessage, ...]:
-        return (self._witness.testimony(peer),) if self._is_current(peer) else ()
 
     def _make_front(self) -> RpcFrontActor:
         front, access, random = self._front_inbox, self._access, self._surroundings.random
         return RpcFrontActor(
-            services=Services(front, access, self.errands, self._turns, self._alarms, self.tracer, random),
+            services=Services(front, access, self._cluster, self._scheduler, self._alarms, self.tracer, random),
             waits=ShortWaits(
                 self.node_id,
                 front=front,
@@ -275,8 +338,8 @@ class Node:
             measures=self.measures,
         )
 
-    def _make_space(self, files: NodeFiles) -> SpaceActor:
-        return SpaceActor(
+    def _make_space(self, files: NodeFiles) -> DiskSpace:
+        return DiskSpace(
             self.node_id,
             files.disk,
             files.engine,
@@ -285,20 +348,19 @@ class Node:
             links=self._links,
             raft=self._raft_inbox,
             checkpointer=self._pages_inbox,
-            membership=lambda: self.raft.membership,
-            is_current=self._is_current,
-            leader=lambda: None if (known := self.raft.leader.value) is None else known.leader,
+            published=self.raft,
+            is_current=self.releases.is_current,
             run_blocking=self._surroundings.run_blocking,
         )
 
     def _make_gauges(self) -> None:
-        gauges = self.measures.gauges
+        gauges, raft = self.measures.gauges, self.raft
         gauges["disk_free_bytes", ""] = self.space.free_bytes
         gauges["disk_spare_bytes", ""] = self.space.spare_bytes
         gauges["writes_refused", ""] = self.space.is_full
-        gauges["page_file_bytes", ""] = self._checkpointer.file_bytes
-        gauges["leader_changes", ""] = lambda: self.raft.leader_changes
-        gauges["has_lease", ""] = self.raft.has_lease
+        gauges["page_file_bytes", ""] = self.space.file_bytes
+        gauges["leader_changes", ""] = lambda: raft.leader_changes
+        gauges["has_lease", ""] = lambda: raft.standing.has_lease
         gauges["queue_length", "raft"] = self._raft_inbox.__len__
         gauges["queue_length", "log_store"] = self._log_inbox.__len__
         gauges["queue_length", "state_machine"] = self._state_inbox.__len__
@@ -314,10 +376,11 @@ class Node:
             displaced=self.displaced,
         )
 
-    def _make_raft(self, files: NodeFiles, checkpoint_entries: int) -> RaftActor:
+    def _make_raft(self, core: RaftCore, checkpoint_entries: int) -> RaftActor:
         return RaftActor(
-            self._restore_core(files),
+            core,
             inbox=self._raft_inbox,
+            published=self.raft,
             log_store=self._log_inbox,
             state_machine=self._state_inbox,
             locks=self._locks_inbox,
@@ -328,7 +391,7 @@ class Node:
             log_margin_entries=checkpoint_entries,
             clock=self._surroundings.monotonic,
             now_ms=self.clock.now_ms,
-            ticker=self._ticker,
+            ticker=Ticker(self._timing.tick_ms / 1000, self._surroundings.sleep, self._surroundings.monotonic),
             gate=self._gate,
             health=self.health,
             tracer=self.tracer,
@@ -344,6 +407,7 @@ class Node:
             log_store=self._log_inbox,
             state_machine=self._state_inbox,
             space=self.space,
+            compacted=self._compacted,
             checkpoint_entries=checkpoint_entries,
             checkpoint_bytes=self._shares.unwritten,
             run_blocking=self._surroundings.run_blocking,
@@ -351,70 +415,56 @@ class Node:
 
     def _make_sweeper(self) -> SweeperActor:
         return SweeperActor(
-            self._identity.node_id,
+            self.node_id,
+            inbox=self._sweeper_inbox,
             registry=self.registry,
             front=self.front,
-            newest_view=lambda: self.newest_view.value,
-            membership=lambda: self.raft.membership,
-            random=self._surroundings.random,
-        )
-
-    def _make_analyzer(self) -> AnalyzerActor:
-        def is_responsible() -> bool:
-            known = self.raft.leader.value
-            return known is not None and known.leader == self._identity.node_id
-
-        return AnalyzerActor(
-            front=self.front,
-            newest_view=lambda: self.newest_view.value,
-            catalog_of=self._engine.committed_catalog,
-            is_responsible=is_responsible,
-            random=self._surroundings.random,
-        )
-
-    def _make_upgrader(self) -> UpgraderActor:
-        return UpgraderActor(
-            self.node_id,
-            access=self._access,
-            front=self.front,
-            catalog_of=self._engine.committed_catalog,
-            membership=lambda: self.raft.membership,
-            leader=self.raft.leader,
-            random=self._surroundings.random,
-        )
-
-    def _make_transactions(self) -> None:
-        self._proposal_ids = ProposalIds(self._surroundings.random)
-        self._access = StateAccess(
-            raft=self._raft_inbox,
-            state_machine=self._state_inbox,
-            locks=self._locks_inbox,
             newest=self.newest_view,
-            proposal_ids=self._proposal_ids,
-            measures=self.measures,
-            alarms=self._alarms,
-            space=self.space,
+            raft=self.raft,
+            random=self._surroundings.random,
         )
-        self._engine.numbers.source = self.errands = ErrandsActor(
-            self._identity.node_id,
+
+    def _make_cluster_requests(self) -> ClusterRequestsActor:
+        return ClusterRequestsActor(
+            self.node_id,
+            inbox=self._requests_inbox,
+            sequences=self._sequences_inbox,
+            locks=self._locks_inbox,
+            checkpointer=self._pages_inbox,
             access=self._access,
             links=self._links,
-            leader=self.raft.leader,
-            locks=self._locks_inbox,
-            members=lambda: self.raft.membership.members,
+            raft=self.raft,
+            compacted=self._compacted,
+            silent=self._silent,
             backends=self.registry.backends,
-            compact=self._checkpointer.want_compaction,
             now=self.clock.now,
             random=self._surroundings.random,
         )
-        self._collector = CollectorActor(
-            access=self._access,
-            errands=self.errands,
-            leader=self.raft.leader,
-            now_ms=self.clock.now_ms,
-            space=self.space,
+
+    def _make_sequences(self) -> SequencesActor:
+        return SequencesActor(
+            self._counters, inbox=self._sequences_inbox, access=self._access, random=self._surroundings.random
         )
-        self.locks = LocksActor(
+
+    def _make_jobs(self) -> tuple[Collector, Analyzer, Upgrader]:
+        access, raft, random = self._access, self.raft, self._surroundings.random
+        catalog_of = self._engine.committed_catalog
+        return (
+            Collector(self._new_cleaner(), access=access, client=self._client, raft=raft, space=self.space),
+            Analyzer(front=self.front, newest=self.newest_view, catalog_of=catalog_of, raft=raft, random=random),
+            Upgrader(
+                access=access,
+                front=self.front,
+                catalog_of=catalog_of,
+                raft=raft,
+                releases=self.releases,
+                warnings=self._upgrade_warnings,
+                random=random,
+            ),
+        )
+
+    def _make_locks(self) -> LocksActor:
+        return LocksActor(
             self.node_id,
             inbox=self._locks_inbox,
             raft=self._raft_inbox,
@@ -427,7 +477,9 @@ class Node:
             lose_advisory_locks=self.registry.backends.lose_advisory_locks,
             random=self._surroundings.random,
         )
-        self._batcher = BatcherActor(
+
+    def _make_batcher(self) -> BatcherActor:
+        return BatcherActor(
             self.node_id,
             Batches(engine=self._engine, now=self.clock.now, random=self._surroundings.random),
             inbox=self._batcher_inbox,
@@ -437,7 +489,7 @@ class Node:
             leader=self.raft.leader,
             alarms=self._alarms,
             gate=self._gate,
-            turns=self._turns,
+            scheduler=self._scheduler,
         )
 
     def _restore_core(self, files: NodeFiles) -> RaftCore:
@@ -507,7 +559,7 @@ class Node:
             wake,
             access=self._access,
             timeouts=self._timeouts,
-            turns=self._turns,
+            scheduler=self._scheduler,
             health=self.health,
         )
 
@@ -516,23 +568,24 @@ class Node:
     async def run(self) -> None:
         """Run the actors until cancelled. An exception in one of them ends all; a restart recovers from disk."""
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._log_store.run)
-            nursery.start_soon(self._state_machine.run)
-            nursery.start_soon(self._checkpointer.run)
-            nursery.start_soon(self.space.run)
-            nursery.start_soon(self._witness.run)
-            nursery.start_soon(self.raft.run)
-            nursery.start_soon(self.locks.run)
-            nursery.start_soon(self._batcher.run)
-            nursery.start_soon(self.errands.run)
-            nursery.start_soon(self.upgrader.run)
-            nursery.start_soon(self._collector.run)
-            nursery.start_soon(self.front.run)
-            nursery.start_soon(self._ticker.run, self.raft.tick)
-            nursery.start_soon(self._timekeeper.run, self._surroundings.sleep, self.raft.is_idle)
-            nursery.start_soon(self._make_sweeper().run)
-            nursery.start_soon(self._make_analyzer().run)
-            nursery.start_soon(self._links.run)
+            for actor in (
+                self._log_store,
+                self._state_machine,
+                self._checkpointer,
+                self._raft,
+                self._locks,
+                self._batcher,
+                self.front,
+                self._make_cluster_requests(),
+                self._make_sequences(),
+                self._make_sweeper(),
+            ):
+                nursery.start_soon(actor.run)
+            for job in self._make_jobs():
+                nursery.start_soon(job.run)
+            for shared in (self._links, self.space, self._witness):
+                nursery.start_soon(shared.run)
+            nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
             nursery.start_soon(self._alarms.run, self._surroundings.sleep)
 
     @property
@@ -544,14 +597,14 @@ class Node:
     def warnings(self) -> tuple[str, ...]:
         """See `NodeStatus.warnings`."""
         certificates = self._surroundings.warnings(self._surroundings.now())
-        return (*certificates, *self.upgrader.warnings(), *self.space.warnings())
+        upgrade = self._upgrade_warnings.value if self.raft.leads else ()
+        return (*certificates, *self.releases.warnings(), *upgrade, *self.space.warnings())
 
     def _refusal(self) -> MyNodeError | None:
         """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
         if (refusal := self.health.refusal()) is None:
             return None
-        leader = self.raft.leader.value
-        has_others = len(self.raft.membership.voters) > 2 and leader is not None and leader.leader is not None
+        has_others = len(self.raft.membership.voters) > 2 and self.raft.leader_id is not None
         return refusal if has_others else None
 
     @property
@@ -569,16 +622,16 @@ class Node:
                 for_raft.append(message)
                 continue
             match message:
-                case LockRequests() | LockAnswers() if len(self._locks_inbox) < PEER_INBOX_MESSAGES:
-                    self._locks_inbox.post(LocksFromPeer(sender, message))
+                case LockRequests() | LockAnswers():
+                    self._locks_inbox.offer(LocksFromPeer(sender, message))
                 case BatchRequests():
-                    self._batcher_inbox.post(Jobs(sender, message))
-                case BatchAnswers() if len(self._front_inbox) < FRONT_REQUESTS:
-                    self._front_inbox.post(message)
+                    self._batcher_inbox.offer(Jobs(sender, message))
+                case BatchAnswers():
+                    self._front_inbox.offer(message)
                 case TurnedAway():
-                    self._raft_inbox.post(ProposalTurnedAway(message), leave=RAFT_RESERVED)
-                case ErrandRequest() | ErrandResponse():
-                    self.errands.receive(sender, message)
+                    self._raft_inbox.offer(ProposalTurnedAway(message))
+                case ClusterRequest() | ClusterResponse():
+                    self._requests_inbox.offer(RequestsFromPeer(sender, message))
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
                     self.space.heard(sender)
@@ -589,7 +642,7 @@ class Node:
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
         if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES and not self.displaced.is_set():
-            self._raft_inbox.post(FromPeer(sender, tuple(for_raft), refuse))
+            self._raft_inbox.offer(FromPeer(sender, tuple(for_raft), refuse))
 
     def greet(self, sender: NodeId, address: Address | None, hello: Hello) -> None:
         """See `PeerPort.greet`.
@@ -597,10 +650,10 @@ class Node:
         If the sender knows this node with another data directory, this node stops. If it has a configuration already,
         it believes only members.
         """
-        self.upgrader.admit(sender, hello.format, hello.rules)
+        self.releases.admit(sender, hello.format, hello.rules)
         if address is not None:
             self._links.greet(sender, address)
-            self.raft.addresses_changed()
+            self._raft_inbox.offer(AddressesChanged())
             self._timekeeper.tell(sender)
         if self.is_known_otherwise(sender, hello.sender):
             raise WrongIncarnationError.of(sender)
@@ -611,11 +664,11 @@ class Node:
             raise ShuttingDownError("the node is stopping: the cluster expects a different data directory")
         if hello.sender:
             introduced = PeerIntroduced(sender, hello.sender, self._links.agreed_address(sender))
-            self._raft_inbox.post(introduced, leave=RAFT_RESERVED)
+            self._raft_inbox.offer(introduced)
 
     def hung_up(self, sender: NodeId) -> None:
         """See `PeerPort.hung_up`."""
-        self._raft_inbox.post(LinkBroken(sender), leave=RAFT_RESERVED)
+        self._raft_inbox.offer(LinkBroken(sender))
 
     def is_known_otherwise(self, peer: NodeId, incarnation: Incarnation) -> bool:
         """See `PeerPort.is_known_otherwise`."""
@@ -631,10 +684,14 @@ class Node:
         return SharedAsk(self._ask_members)
 
     async def _ask_members(self) -> Members:
+        return members_report(await self.raft_status(), self._identity, self._links.address)
+
+    async def raft_status(self) -> RaftStatus:
+        """Ask raft for its status. Raises `ShuttingDownError`."""
         reply: Reply[RaftStatus] = Reply()
-        if not self._raft_inbox.post(RaftStatusAsk(reply), leave=RAFT_RESERVED):
+        if not self._raft_inbox.offer(RaftStatusAsk(reply)):
             raise ShuttingDownError.of_node()
-        return members_report(await reply.wait(), self._identity, self._links.address)
+        return await reply.wait()
 
     async def change_members(self, change: MembershipChange) -> None:
         """See `ClusterPort.change_members`."""
@@ -643,7 +700,7 @@ class Node:
             raise NotLeaderError(f"node {leader} leads now and can remove this node")
         reply: Reply[Membership] = Reply()
         ask = ChangeAsk(self._proposal_ids.next(), change, reply)
-        if not self._raft_inbox.post(ask, leave=RAFT_RESERVED):
+        if not self._raft_inbox.offer(ask):
             raise ShuttingDownError.of_node()
         with trio.move_on_after(CHANGE_TIMEOUT_S):
             membership = await reply.wait()
@@ -665,13 +722,20 @@ class Node:
 
     async def copy_state(self) -> tuple[ReadView, int]:
         """See `ClusterPort.copy_state`."""
-        return await self._collector.fold(await self._access.open_fresh_view(), is_urgent=True), self.clock.now_ms()
+        view = await self._new_cleaner().fold(await self._access.open_fresh_view(), is_urgent=True)
+        return view, self.clock.now_ms()
+
+    async def release_sequences(self) -> None:
+        """See `ReleaseSequences`."""
+        done = trio.Event()
+        if self.raft.leads and self._sequences_inbox.offer(ReleaseSequences(done)):
+            await done.wait()
 
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """See `ClusterPort.transfer_leadership`."""
-        await self.errands.numbers.release_all()
+        await self.release_sequences()
         reply: Reply[NodeId] = Reply()
-        if not self._raft_inbox.post(TransferAsk(to, reply), leave=RAFT_RESERVED):
+        if not self._raft_inbox.offer(TransferAsk(to, reply)):
             raise ShuttingDownError("the node is stopping, or too busy to hand leadership over")
         with trio.move_on_after(TRANSFER_TIMEOUT_S):
             return await reply.wait()
@@ -692,8 +756,7 @@ class Node:
             await self.front.stop()
 
     async def _hand_over(self) -> None:
-        change = self.raft.leader.value
-        if change is None or change.role is not Role.LEADER:
+        if not self.raft.leads:
             return
         with trio.move_on_after(HAND_OVER_TIMEOUT_S):
             try:
@@ -714,9 +777,9 @@ class Node:
         log_reply: Reply[LogStatus] = Reply()
         machine_reply: Reply[MachineStatus] = Reply()
         posted = (
-            self._raft_inbox.post(RaftStatusAsk(raft_reply), leave=RAFT_RESERVED),
-            self._log_inbox.post(LogStatusAsk(log_reply)),
-            self._state_inbox.post(MachineStatusAsk(machine_reply)),
+            self._raft_inbox.offer(RaftStatusAsk(raft_reply)),
+            self._log_inbox.offer(LogStatusAsk(log_reply)),
+            self._state_inbox.offer(MachineStatusAsk(machine_reply)),
         )
         if not all(posted):
             raise ShuttingDownError("the node is stopping, or too busy to report its status")

@@ -14,7 +14,7 @@ from trio_util import wait_any
 from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
-from mynode.actors.plumbing.turns import watch_loop
+from mynode.actors.shared.scheduler import watch_loop
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
 from mynode.base.measures import Measures
 from mynode.base.memory_shares import MemoryShares
@@ -33,6 +33,7 @@ from mynode.relation.records import ROW_CACHE
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
+lazy from mynode.observability.spans import export_spans
 
 log = structlog.get_logger(__name__)
 
@@ -218,9 +219,7 @@ async def _log_warnings(node: Node) -> None:
 
 
 async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
-    from mynode.observability.spans import export_spans  # only if needed, because its HTTP client takes 1 MB
-
-    await export_spans(url, identity, node.registry, node.tracer)
+    await export_spans(url, identity, node.tracer)
 
 
 def _divide_memory(max_bytes: int) -> int:

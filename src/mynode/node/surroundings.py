@@ -76,7 +76,7 @@ class Surroundings:
     memory: ProcessMemory | None = None
     """Measures this process. None turns the memory limit off, for example for a node inside a user's program."""
     is_busy: Callable[[], bool] = lambda: False
-    """Whether the event loop has not served the network for too long; see `actors.plumbing.turns`."""
+    """Whether the event loop has not served the network for too long; see `actors.shared.scheduler`."""
     warnings: Callable[[datetime], tuple[str, ...]] = lambda _: ()
     """What needs an operator soon, as seen at this time; see `NodeStatus.warnings`."""
     run_blocking: RunBlocking = in_thread

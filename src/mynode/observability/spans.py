@@ -17,13 +17,11 @@ from typing import Final, TypeAlias
 import structlog
 import trio
 
-from mynode.actors.auxiliary.tracer import TRACES_KEPT, Tracer
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.shared.tracer import Tracer
 from mynode.base.ids import NodeId
 from mynode.base.log_throttle import LogThrottle
 from mynode.observability.otlp import ExportError, post
-from mynode.session.data import SessionRegistry
 from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
 
 log = structlog.get_logger(__name__)
@@ -33,33 +31,26 @@ Json: TypeAlias = dict[str, object]
 _INTERNAL, _SERVER = 1, 2
 _ERROR: Final = 2
 _PARENT: Final = re.compile(r"traceparent='00-([0-9a-f]{32})-([0-9a-f]{16})-")
-_COMMENT_CHARS: Final = 1_000
-"""The comment is looked for only this close to the end of the statement."""
 
 
-async def export_spans(url: str, identity: NodeIdentity, registry: SessionRegistry, tracer: Tracer) -> None:
+async def export_spans(url: str, identity: NodeIdentity, tracer: Tracer) -> None:
     """Post the traces of this node's sessions to `url`, until cancelled."""
-    waiting: Inbox[tuple[Trace, Json]] = Inbox(TRACES_KEPT)
+    waiting = tracer.subscribe()
     throttle = LogThrottle()
 
     def warn(what: str, reason: str) -> None:
         if (left_out := throttle.due(what)) is not None:
             log.warning(what, reason=reason, **left_out)
 
-    def take(trace: Trace, sql: str) -> None:
-        if not waiting.post((trace, _root(sql, registry.statistics.counts_of(sql).text, trace.sqlstate))):
-            warn("traces dropped", "the collector is too slow")
-
     async def collect(trace: Trace, root: Json, spans: dict[NodeId, list[Json]]) -> None:
         for node, span in _spans(root, trace.marks(await tracer.collect(trace.proposals)), identity.node_id):
             spans.setdefault(node, []).append(span)
 
-    registry.traced = take
     while True:
         spans: dict[NodeId, list[Json]] = {}
         async with trio.open_nursery() as nursery:
-            for trace, root in await waiting.drain():
-                nursery.start_soon(collect, trace, root, spans)
+            for ended in await waiting.drain():
+                nursery.start_soon(collect, ended.trace, _root(ended.tail, ended.text, ended.trace.sqlstate), spans)
         try:
             rejected, remark = await post(url, _request(identity.cluster_id, spans))
         except ExportError as error:
@@ -71,9 +62,9 @@ async def export_spans(url: str, identity: NodeIdentity, registry: SessionRegist
                 warn("the collector warns", remark)
 
 
-def _root(sql: str, without_literals: str, sqlstate: str | None) -> Json:
+def _root(tail: str, without_literals: str, sqlstate: str | None) -> Json:
     """The span of a statement, without its times."""
-    parent = _PARENT.search(sql[-_COMMENT_CHARS:])
+    parent = _PARENT.search(tail)
     about = {"db.system.name": "mynode", "db.query.text": without_literals}
     return {
         "traceId": token_hex(16) if parent is None else parent[1],

@@ -52,6 +52,7 @@ from mynode.raft.effects import (
     RaftStatus,
     Role,
     Snapshot,
+    Standing,
     TransferRefusal,
     TransferRefused,
 )
@@ -224,6 +225,14 @@ class RaftCore:
         """Whether a proposal of this node may be in a log."""
         return self._proposals.has_sent(proposal)
 
+    def standing(self) -> Standing:
+        """Where this node stands now."""
+        state, log = self._state, self._state.log
+        role = state.role if state.role is not Role.FOLLOWER or state.is_voter else Role.LEARNER
+        return Standing(
+            role, state.term, state.commit, log.last_index, log.last_term, log.durable_index, self.has_lease()
+        )
+
     def status(self) -> RaftStatus:
         """What this node knows now, for operators and tests."""
         state, log = self._state, self._state.log
@@ -237,7 +246,7 @@ class RaftCore:
         return RaftStatus(
             node_id=state.node_id,
             term=state.term,
-            role=state.role if state.is_voter or state.role is not Role.FOLLOWER else Role.LEARNER,
+            role=self.standing().role,
             leader=state.leader,
             commit=state.commit,
             first_index=log.base_index + 1,

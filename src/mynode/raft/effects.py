@@ -162,6 +162,18 @@ class LeaderChange(Frozen):
     leader: NodeId | None
 
 
+class Standing(Frozen):
+    """Where a node stands: the part of `RaftStatus` that is cheap enough to take after each step."""
+
+    role: Role
+    term: Term
+    commit: LogIndex
+    last_index: LogIndex
+    last_term: Term
+    durable_index: LogIndex
+    has_lease: bool
+
+
 class Objection(Frozen):
     """`sender` sent a message that no correct node sends (see `admission`). It was ignored; close that stream."""
 

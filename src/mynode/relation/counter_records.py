@@ -23,7 +23,7 @@ from msgspec import Meta
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Natural, Version
 from mynode.base.limits import LARGEST_COUNTER_BLOCK
-from mynode.base.pausing import Errand
+from mynode.base.pausing import NodeRequest
 from mynode.mvcc.keyspace import COUNTERS
 from mynode.relation.schema import Sequence
 
@@ -110,7 +110,7 @@ class Grant(Frozen, tag="grant"):
     block: Version
 
 
-class TakeNumbers(Errand, tag="take"):
+class TakeNumbers(NodeRequest, tag="take"):
     """Takes up to `count` numbers. With a count of 0, the leader only reserves more. Result: a `Grant`."""
 
     counter: _Counter
@@ -118,14 +118,14 @@ class TakeNumbers(Errand, tag="take"):
     count: _Count
 
 
-class ReadState(Errand, tag="read"):
+class ReadState(NodeRequest, tag="read"):
     """Result: the `SequenceState`."""
 
     counter: _Counter
     numbering: Numbering
 
 
-class WriteState(Errand, tag="write"):
+class WriteState(NodeRequest, tag="write"):
     """Stores a state durably, or else the present one, which then no longer depends on the numbering.
 
     Result: that `SequenceState`.
@@ -141,11 +141,11 @@ class WriteState(Errand, tag="write"):
     call: tuple[_Id, Natural, _Id, Natural] | None = None
 
 
-class ReturnNumbers(Errand, tag="return"):
+class ReturnNumbers(NodeRequest, tag="return"):
     """Gives unused numbers back. They leave a gap if later ones have been taken. There is no result."""
 
     counter: _Counter
     unused: Grant
 
 
-CounterErrand: TypeAlias = TakeNumbers | ReadState | WriteState
+CounterRequest: TypeAlias = TakeNumbers | ReadState | WriteState

@@ -29,7 +29,7 @@ from mynode.base.sql_errors import SequenceLimitError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counter_records import (
-    CounterErrand,
+    CounterRequest,
     Grant,
     Numbering,
     ReadState,
@@ -60,11 +60,11 @@ class NumberSource(Protocol):
     def take(self, counter: int, numbering: Numbering, count: int) -> Grant | None:
         """Numbers that need no waiting, if this node leads and has any."""
 
-    def ask(self, errand: CounterErrand) -> Grant | SequenceState:
-        """Wait for the errand's result. Raises the errors of `base.pausing.wait_for`."""
+    def ask(self, request: CounterRequest) -> Grant | SequenceState:
+        """Wait for the request's result. Raises the errors of `base.pausing.wait_for`."""
 
     def give_back(self, returned: ReturnNumbers) -> None:
-        """Send this errand, without waiting."""
+        """Send this request, without waiting."""
 
 
 @dataclass(slots=True)
@@ -249,9 +249,9 @@ class Numbers:
         finally:
             self._pool.forget(sequence.counter)
 
-    def _ask_state(self, errand: ReadState | WriteState) -> SequenceState:
+    def _ask_state(self, request: ReadState | WriteState) -> SequenceState:
         borrowed(self._pool.spare).give_back()
-        answer = self._pool.source.ask(errand)
+        answer = self._pool.source.ask(request)
         return answer if isinstance(answer, SequenceState) else unreachable("a state is returned")
 
     def set_last(self, sequence: Sequence, number: int) -> None:

@@ -24,7 +24,7 @@ from mynode.base.sql_errors import SerializationFailureError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.counter_records import (
-    CounterErrand,
+    CounterRequest,
     Grant,
     Numbering,
     ReadState,
@@ -77,10 +77,10 @@ class Reservation(Frozen):
 
 
 class NumberKeeper:
-    """The blocks of a leader. The errands for one counter must be decided one at a time; `take` may come in between.
+    """The blocks of a leader. The requests for one counter must be decided one at a time; `take` may come in between.
 
     Args:
-        running_low: is given an errand that extends a block.
+        running_low: is given a request that extends a block.
 
     Invariant: the numbers of a block, up to `stop`, were reserved by committed entries, and belong to no other block.
     """
@@ -113,12 +113,12 @@ class NumberKeeper:
             ):
                 block.next = unused.first
 
-    def decide(self, errand: CounterErrand, view: ReadView) -> Grant | SequenceState | Reservation:
-        """The errand's result, or a reservation that it needs first. Call `reserved` or `forget` with its outcome.
+    def decide(self, request: CounterRequest, view: ReadView) -> Grant | SequenceState | Reservation:
+        """The request's result, or a reservation that it needs first. Call `reserved` or `forget` with its outcome.
 
         Raises `SerializationFailureError` if the counter was dropped.
         """
-        counter, numbering = errand.counter, errand.numbering
+        counter, numbering = request.counter, request.numbering
         stored = view.tree.get(counter_key(counter))
         if stored is not None and stored[1] is None:
             self.forget(counter)
@@ -131,42 +131,42 @@ class NumberKeeper:
             self.forget(counter)
             block = None
         state = numbering.state_in(stored and stored[1]) if block is None else block.state
-        match errand:
+        match request:
             case ReadState():
                 return state
             case WriteState():
                 self.forget(counter)
-                state = errand.state or state
+                state = request.state or state
                 return Reservation(_storing(view, {counter: state}), range(0), state)
-        if errand.count and (grant := self.take(counter, numbering, errand.count)):
+        if request.count and (grant := self.take(counter, numbering, request.count)):
             return grant
         size = min(FIRST_COUNTER_BLOCK if block is None else 2 * block.size, LARGEST_COUNTER_BLOCK)
         size = min(size, (numbering.maximum - numbering.minimum) // abs(numbering.increment) // _SHARE)
-        size = max(size, errand.count, 1)
+        size = max(size, request.count, 1)
         if block is not None and block.numbering == numbering:
             numbers = numbering.following(SequenceState(block.stop - numbering.increment, True), size)
             if numbers and numbers[0] == block.stop:
                 return Reservation(_storing(view, {counter: SequenceState(numbers[-1], True)}), numbers, state, block)
         numbers = numbering.following(state, size)
-        if not (numbers and errand.count):
+        if not (numbers and request.count):
             return Grant(0, 0, 0)
         self.forget(counter)
         return Reservation(_storing(view, {counter: SequenceState(numbers[-1], True)}), numbers, state)
 
-    def reserved(self, errand: CounterErrand, reservation: Reservation, version: Version) -> Grant | SequenceState:
-        """The reservation was committed as `version`. Returns the errand's result."""
+    def reserved(self, request: CounterRequest, reservation: Reservation, version: Version) -> Grant | SequenceState:
+        """The reservation was committed as `version`. Returns the request's result."""
         numbers, block = reservation.numbers, reservation.extended
-        if not isinstance(errand, TakeNumbers):
+        if not isinstance(request, TakeNumbers):
             return reservation.state
         stop = numbers[-1] + numbers.step
-        if block is None or self._blocks.pop(errand.counter, None) is not block:
+        if block is None or self._blocks.pop(request.counter, None) is not block:
             before = reservation.state if block is None else SequenceState(numbers[0] - numbers.step, True)
-            block = Block(errand.numbering, before, numbers[0], numbers[0], stop, 0, version, version)
+            block = Block(request.numbering, before, numbers[0], numbers[0], stop, 0, version, version)
         block.stop, block.size, block.version, block.is_growing = stop, len(numbers), version, False
-        self._blocks[errand.counter] = block
+        self._blocks[request.counter] = block
         if len(self._blocks) > COUNTERS_IN_MEMORY:
             self.forget(next(iter(self._blocks)))
-        return self.take(errand.counter, errand.numbering, errand.count) or Grant(0, 0, 0)
+        return self.take(request.counter, request.numbering, request.count) or Grant(0, 0, 0)
 
     def forget(self, counter: int) -> None:
         """Drop a block. Its numbers leave a gap."""

@@ -1,4 +1,4 @@
-"""Encodes the messages between nodes that are not Raft's: for locks, batches, traces, errands and the clock.
+"""Encodes the messages between nodes that are not Raft's: for locks, batches, traces, requests and the clock.
 
 Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 
@@ -11,7 +11,7 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
 
-`actors.plumbing.errand_messages` has the tags from 100 on.
+`actors.plumbing.cluster_messages` has the tags from 100 on.
 
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
@@ -24,8 +24,8 @@ from typing import Final, TypeAlias, get_args
 import msgpack
 import msgspec
 
-from mynode.actors.plumbing import errand_messages
-from mynode.actors.plumbing.errand_messages import ErrandMessage
+from mynode.actors.plumbing import cluster_messages
+from mynode.actors.plumbing.cluster_messages import ClusterMessage
 from mynode.actors.plumbing.ports import (
     ClockReading,
     PeerMessage,
@@ -54,7 +54,7 @@ _POINTS: Final = frozenset(Point)
 _INT_MAX: Final = 2**63 - 1
 
 _STRUCT_TAGS: Final = Room.__struct_config__.tag, Testimony.__struct_config__.tag
-_StructMessage: TypeAlias = ErrandMessage | Room | Testimony
+_StructMessage: TypeAlias = ClusterMessage | Room | Testimony
 _OtherMessage: TypeAlias = LockMessage | BatchMessage | TraceMessage | ClockReading
 
 
@@ -100,7 +100,7 @@ def decode_peer_messages(batch: bytes) -> tuple[PeerMessage, ...]:
 
 def _decode(item: object) -> PeerMessage:
     if type(item) is tuple and item and type(item[0]) is int and item[0] >= _FIRST_TAG:
-        is_struct = item[0] >= errand_messages.FIRST_TAG or item[0] in _STRUCT_TAGS
+        is_struct = item[0] >= cluster_messages.FIRST_TAG or item[0] in _STRUCT_TAGS
         return _struct_message(item) if is_struct else _other_message(item)
     return decode_message(item)
 

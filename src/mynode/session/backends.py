@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Sequence
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
@@ -12,19 +12,18 @@ from weakref import proxy
 from mynode.base.errors import MyNodeError, QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
-from mynode.base.pausing import Errand
 from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
-from mynode.mvcc.cluster_version import OlderMembers, nobody
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.notifications import Channel, Notification, notify
 from mynode.session.api import ClientState, TransactionStatus, short_id
+from mynode.session.host import Host
 from mynode.session.listeners import Listener, Listeners, SendSignal
 from mynode.session.signals import Signal
 from mynode.session.statistics import Statistics
 from mynode.sql.functions.backends import BackendRow
-from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
+from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.transactions.advisory import AdvisoryLocks
 
 if TYPE_CHECKING:
@@ -60,39 +59,14 @@ def node_of(pid: int) -> NodeId:
     return pid // PIDS_PER_NODE + 1
 
 
-class Spread(Errand):
-    """Wait until the other nodes have applied this version, except those that are silent or far behind."""
-
-    version: Version
-
-
 class Backends:
-    """The sessions of a node, by process id.
+    """The sessions of a node, by process id."""
 
-    Attributes:
-        elsewhere: waits for the rows of other nodes' sessions: all of them, or the one with a process id.
-        signal_elsewhere: like `signal`, for a session of another node.
-        locks, blockers: wait for the leader's answer to a question about locks.
-        vacuum: waits for the work of VACUUM FULL.
-        spread: waits until the other nodes have applied a version.
-        newest_view: returns the newest view of this node.
-        is_leader: returns whether this node leads.
-        older_members: see `mvcc.cluster_version.OLDER_MEMBERS`. The node sets all these.
-    """
-
-    def __init__(self, node_id: NodeId, statistics: Statistics) -> None:
+    def __init__(self, node_id: NodeId, statistics: Statistics, host: Host) -> None:
+        self.host = host
         self.node_id = node_id
         self.statistics = statistics
         self.listeners = Listeners()
-        self.elsewhere: Callable[[int | None], Sequence[BackendRow]] = lambda pid: ()
-        self.signal_elsewhere: Callable[[int, bool], bool] = lambda pid, terminates: False
-        self.locks: Callable[[ListLocks | ListWaits], LockList | None] = lambda question: LockList()
-        self.blockers: Callable[[FindBlockers], Blockers] = lambda question: Blockers()
-        self.vacuum: Callable[[Errand], None] = lambda errand: None
-        self.spread: Callable[[Errand], None] = lambda errand: None
-        self.newest_view: Callable[[], ReadView | None] = lambda: None
-        self.is_leader: Callable[[], bool] = lambda: True
-        self.older_members: OlderMembers = nobody
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
@@ -182,17 +156,17 @@ class Backend:
         self.roll_back: Callable[[], None] = _nothing
 
     def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
-        """See `Backends`."""
-        return self._backends.older_members(subjects)
+        """See `Host`."""
+        return self._backends.host.older_members(subjects)
 
     def newest_view(self) -> ReadView | None:
-        """See `Backends`."""
-        return self._backends.newest_view()
+        """See `Host`."""
+        return self._backends.host.newest_view()
 
     def spread(self, version: Version) -> None:
-        """See `Backends`. The version is committed, so whatever ends the wait is no error."""
+        """See `Host`. The version is committed, so whatever ends the wait is no error."""
         with suppress(MyNodeError):
-            self._backends.spread(Spread(version))
+            self._backends.host.spread(version)
 
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""
@@ -221,7 +195,11 @@ class Backend:
         """A session that goes on after `terminate` must enter its database again."""
         self.database, self._data.needs_defaults = "", True
 
-    # --- advisory locks -----------------------------------------------------------------------------------------------
+    # --- locks --------------------------------------------------------------------------------------------------------
+
+    def holds_locks(self) -> bool:
+        """Whether the session holds or has asked for any lock."""
+        return bool(self._data.locks.held)
 
     def advisory(self) -> AdvisoryLocks:
         """The session's advisory locks."""
@@ -291,21 +269,23 @@ class Backend:
             for row in backends.rows(pid, now)
         ]
         if pid is None or node_of(pid) != backends.node_id:
-            rows += backends.elsewhere(pid)
+            rows += backends.host.sessions_elsewhere(pid)
         return sorted(rows, key=lambda row: row.pid)
 
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Like `Backends.signal`, for a session of any node."""
         backends = self._backends
-        return (backends.signal if node_of(pid) == backends.node_id else backends.signal_elsewhere)(pid, terminates)
+        return (backends.signal if node_of(pid) == backends.node_id else backends.host.signal_elsewhere)(
+            pid, terminates
+        )
 
     def locks(self, question: ListLocks | ListWaits) -> LockList | None:
         """The locks of the cluster."""
-        return self._backends.locks(question)
+        return self._backends.host.locks(question)
 
     def blockers(self, pid: int) -> tuple[int, ...]:
         """The sessions for which this one waits."""
-        return self._backends.blockers(FindBlockers(pid)).pids
+        return self._backends.host.blockers(FindBlockers(pid)).pids
 
     # --- notifications ------------------------------------------------------------------------------------------------
 

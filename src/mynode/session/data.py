@@ -19,7 +19,7 @@ state that it knows.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
@@ -51,6 +51,7 @@ from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, 
 from mynode.session.api import ColumnInfo, TransactionStatus
 from mynode.session.backends import Backends
 from mynode.session.cursors import Cursor, Cursors
+from mynode.session.host import Host
 from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.settings import (
@@ -106,24 +107,28 @@ class SessionRegistry:
 
     Attributes:
         allowance: for the statements of sessions that have not set their own limits.
-        left_temporary: called when a session no longer uses its temporary tables.
         shared: see `session.short`.
         claims: see `HeldLocks`.
-        traced: called with the trace and the text of each traced statement that has ended.
     """
 
     def __init__(
-        self, measures: Measures | None = None, node_id: NodeId = 1, allowance: Allowance = WITHOUT_FILES
+        self,
+        measures: Measures | None = None,
+        node_id: NodeId = 1,
+        allowance: Allowance = WITHOUT_FILES,
+        host: Host | None = None,
     ) -> None:
         self.allowance = allowance
         self.node_id = node_id
-        self.left_temporary: Callable[[], None] = lambda: None
-        self.traced: Callable[[Trace, str], None] = lambda trace, sql: None
         self.statistics = Statistics(measures or Measures())
         self.shared = Shared()
         self.locks = NodeLocks()
         self._all: set[SessionData] = set()
-        self.backends = Backends(node_id, self.statistics)
+        self.backends = Backends(node_id, self.statistics, host or Host())
+
+    def traced(self, trace: Trace, sql: str) -> None:
+        """A traced statement has ended."""
+        self.backends.host.traced(trace, sql, self.statistics.counts_of(sql).text)
 
     def new(self, user: str = SUPERUSER, user_id: int | None = None) -> SessionData:
         """The data of a new session."""
@@ -389,7 +394,7 @@ class SessionData:
     def _leave_discarded(self) -> None:
         if self.discarded:
             self.discarded.clear()
-            self._others.left_temporary()
+            self._others.backends.host.left_temporary()
 
     def undo_discard(self, kept: int = 0) -> None:
         """Get back the temporary tables of all but the first so many `discarded`."""
@@ -626,7 +631,9 @@ class SessionData:
     def computed_settings(self) -> dict[str, str]:
         """The values of the settings that `Settings` does not keep."""
         is_read_only = (self.block or self.state.settings.effective).is_read_only
-        is_standby = self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on" and not self._others.backends.is_leader()
+        is_standby = (
+            self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on" and not self._others.backends.host.is_leader()
+        )
         return {
             AUTHORIZATION: self.identity.user,
             IN_HOT_STANDBY: "on" if is_standby else "off",

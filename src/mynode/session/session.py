@@ -313,7 +313,7 @@ class Session:
         if (errand := (yield from checked_vacuum(self._runner, self._engine, parsed))) is None:
             yield self._runner.done(request, SKIPPED, request.floor)
             return
-        self._registry.backends.vacuum(errand)
+        self._registry.backends.host.vacuum(errand)
         yield from (self._autocommit.read if parsed.is_read_only else self._autocommit.write)(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:

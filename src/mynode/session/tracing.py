@@ -14,7 +14,7 @@ After `SET tracing = on`, a session traces its statements, and SHOW TRACE shows 
     ...
 
 The session notes its own steps, between the effects that it yields. The other nodes recognize the entry by its proposal
-id; see `actors.auxiliary.tracer`. A statement that is not traced costs each node one comparison.
+id; see `actors.shared.tracer`. A statement that is not traced costs each node one comparison.
 
 Times come from each node's clock (`base.cluster_clock`). If clocks differ, steps on different machines may appear out
 of order.

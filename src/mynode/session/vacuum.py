@@ -1,10 +1,10 @@
-"""VACUUM FULL. The statement checks its tables and its user; `actors.auxiliary.collector` does the work."""
+"""VACUUM FULL. The statement checks its tables and its user; `actors.plumbing.cleaner` does the work."""
 
 from __future__ import annotations
 
 from typing import Final
 
-from mynode.base.pausing import Errand
+from mynode.base.pausing import NodeRequest
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.roles import OPERATOR, OWNERSHIP
 from mynode.session.api import Completion, Notice
@@ -19,7 +19,7 @@ SKIPPED: Final = WriteResult(Completion("VACUUM", -1, notices=(Notice(_NOT_ALLOW
 """As in PostgreSQL, a script goes on."""
 
 
-class Vacuum(Errand):
+class Vacuum(NodeRequest):
     """Collect all garbage, and compact the files of all nodes.
 
     Attributes:
@@ -30,7 +30,7 @@ class Vacuum(Errand):
 
 
 def checked_vacuum(runner: Runner, engine: SqlEngine, parsed: ParsedStatement) -> Steps[Vacuum | None]:
-    """The errand of this statement; None if the role may not run it.
+    """The request of this statement; None if the role may not run it.
 
     No view outlives the call, since it would keep the file from shrinking.
     """

@@ -98,10 +98,6 @@ class LockClient:
         """How many advisory locks the node's sessions hold."""
         return sum([len(session.advisory) for session in self._sessions.values()])
 
-    def holders(self) -> set[int]:
-        """The process ids of the sessions that hold locks."""
-        return {pid for pid, session in self._sessions.items() if session.held}
-
     def acquire(self, request: Acquire) -> None:
         """Ask for locks."""
         session, self.is_due = self._send_for(request), True

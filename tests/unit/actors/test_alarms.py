@@ -9,8 +9,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.disk_thread import disk_thread
+from mynode.actors.shared.alarms import Alarms
 
 
 async def test_the_last_deadline_that_was_set_counts(autojump_clock: MockClock, nursery: trio.Nursery) -> None:

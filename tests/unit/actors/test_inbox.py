@@ -5,6 +5,7 @@ import trio
 from trio.testing import assert_checkpoints, wait_all_tasks_blocked
 
 from mynode.actors.plumbing.mailbox import Inbox
+from mynode.base.errors import InvariantViolation
 
 
 async def sleeping_owner(nursery, inbox):
@@ -25,11 +26,20 @@ async def sleeping_owner(nursery, inbox):
 async def test_messages_wake_the_owner_once_and_closing_ends_it(nursery):
     inbox = Inbox(2)
     taken = await sleeping_owner(nursery, inbox)
-    assert [inbox.post(message) for message in "abc"] == [True, True, False]
+    assert [inbox.offer(message) for message in "abc"] == [True, True, False]
     await wait_all_tasks_blocked()
     assert inbox.close() == []
     await wait_all_tasks_blocked()
     assert taken == [["a", "b"], "closed"]
+
+
+async def test_only_messages_that_cannot_be_lost_use_the_reserve():
+    inbox = Inbox(1, reserve=1)
+    assert [inbox.offer("a"), inbox.offer("b"), inbox.post("c")] == [True, False, True]
+    with pytest.raises(InvariantViolation):
+        inbox.post("d")
+    assert inbox.close() == ["a", "c"]
+    assert not inbox.post("e")
 
 
 async def test_closing_returns_a_message_whose_owner_has_not_run_yet(nursery):

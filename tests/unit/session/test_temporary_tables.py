@@ -83,7 +83,7 @@ def test_the_schema_is_left_when_the_session_ends_or_discards_it(
     cluster: SessionDatabase, session: LocalSession
 ) -> None:
     left: list[int] = []
-    cluster.registry.left_temporary = lambda: left.append(1)
+    cluster.registry.backends.host.left_temporary = lambda: left.append(1)
     for end in (lambda: session.execute("DISCARD TEMP"), lambda: session.execute("DISCARD ALL"), session.session.end):
         session.execute("CREATE TEMP SEQUENCE s")
         schemas = [schema for _, schema in temporary_schemas(cluster.machine.view())]

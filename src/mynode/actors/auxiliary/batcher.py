@@ -13,15 +13,15 @@ import trio
 from msgspec import Struct
 from trio_util import AsyncValue
 
-from mynode.actors.plumbing.alarms import Alarms
-from mynode.actors.plumbing.clear_gate import ClearGate
 from mynode.actors.plumbing.commit_delay import CommitDelay
 from mynode.actors.plumbing.driving import drive
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.actors.plumbing.turns import Turns
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.links import PeerLinks
+from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
@@ -106,7 +106,7 @@ class BatcherActor:
         leader: AsyncValue[LeaderChange | None],
         alarms: Alarms,
         gate: ClearGate,
-        turns: Turns,
+        scheduler: Scheduler,
     ) -> None:
         self._node_id = node_id
         self._batches = batches
@@ -117,7 +117,7 @@ class BatcherActor:
         self._leader = leader
         self._alarms = alarms
         self._gate = gate
-        self._turns = turns
+        self._scheduler = scheduler
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
         self._slow_from = 0.0
@@ -139,7 +139,7 @@ class BatcherActor:
                     self._follow_proposals(now)
                 deadline = await self._go_on(now) if not self._proposed or self._may_overlap() else inf
                 self._send_answers()
-                self._turns.note_short_work(now, is_unfinished=bool(self._proposed))
+                self._scheduler.note_short_work(now, is_unfinished=bool(self._proposed))
                 self._alarms.set(self._wake_up, min(deadline, self._patience_ends()))
         finally:
             self._alarms.clear(self._wake_up)
@@ -271,7 +271,7 @@ class BatcherActor:
         later: list[_Task] = []
         term = self._led_term()
         while waiting and not batch.is_full:
-            if self._turns.is_busy():
+            if self._scheduler.is_busy():
                 await trio.lowlevel.checkpoint()
                 term = self._led_term()
             task = waiting.popleft()

@@ -9,10 +9,9 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.auxiliary.space import SpaceActor
 from mynode.actors.log_store import FULL_DISK_RETRY_S, RunBlocking
-from mynode.actors.plumbing.errand_messages import Compaction
 from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.published import Published
 from mynode.actors.plumbing.threads import in_thread
 from mynode.actors.protocol import (
     BetweenEntries,
@@ -24,7 +23,9 @@ from mynode.actors.protocol import (
     RaftMessage,
     ReplaceMachine,
     StateMessage,
+    WantCompaction,
 )
+from mynode.actors.shared.space import DiskSpace
 from mynode.base.disk import Disk
 from mynode.base.errors import CorruptionError, DiskFullError
 from mynode.base.ids import LogIndex, Term
@@ -79,6 +80,7 @@ class CheckpointerActor:
 
     Args:
         engine: the tree on `disk`; installing a snapshot replaces it.
+        compacted: where it publishes the version of the last `WantCompaction` that it has served.
         checkpoint_entries, checkpoint_bytes: see `CHECKPOINT_INTERVAL_S`.
     """
 
@@ -91,7 +93,8 @@ class CheckpointerActor:
         raft: Inbox[RaftMessage],
         log_store: Inbox[LogMessage],
         state_machine: Inbox[StateMessage],
-        space: SpaceActor,
+        space: DiskSpace,
+        compacted: Published[LogIndex],
         checkpoint_entries: int = CHECKPOINT_ENTRIES,
         checkpoint_bytes: int = CHECKPOINT_BYTES,
         run_blocking: RunBlocking = in_thread,
@@ -118,30 +121,14 @@ class CheckpointerActor:
         self._records = self._most_records = 0
         """The size of the tree at the last look, and its largest since compaction was last considered."""
         self._wanted: LogIndex = 0
-        self._compacted: LogIndex = 0
-        """The version of the last VACUUM FULL that has asked for a compaction, and of the last that has got one."""
+        """The version of the last VACUUM FULL that has asked for a compaction."""
+        self._compacted = compacted
         self._stubborn_pages = 0
         """The free pages that the last compaction could not return."""
         self._offered: set[LogIndex] = set()
         """The checkpoints in `_held` of which only the first chunk was sent, as to a follower without room."""
         self._refused: tuple[SnapshotStored, float] | None = None
         """The answer to a chunk that had no room, and when to give it. Until then, the leader sends no other."""
-
-    def file_bytes(self) -> int:
-        """The size of the page file."""
-        return self._engine.file_bytes()
-
-    def drop_cache(self) -> None:
-        """See `PageEngine.drop_cache`."""
-        self._engine.drop_cache()
-
-    def want_compaction(self, version: LogIndex) -> Compaction:
-        """Compact thoroughly, once this version is applied. Asking again tells how far that is."""
-        if version > self._wanted:
-            self._wanted = version
-            self._inbox.post(LookAtPages())
-        is_done = version <= self._compacted
-        return Compaction(not is_done and version <= self._engine.applied_index, is_done)
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
@@ -150,9 +137,9 @@ class CheckpointerActor:
             for message in await self._next_messages():
                 await self._handle(message)
             await self._release_idle()
-            if self._compacted < (wanted := self._wanted) <= self._engine.applied_index:
+            if self._compacted.value < (wanted := self._wanted) <= self._engine.applied_index:
                 await self._compact(THOROUGH, keeps_margin=False)
-                self._compacted = wanted
+                self._compacted.value = wanted
             elif self._space.wants_checkpoint():
                 await self._make_room()
             else:
@@ -202,7 +189,7 @@ class CheckpointerActor:
 
     async def _next_messages(self) -> list[PagesMessage]:
         """The waiting messages; empty when it is time to check whether a checkpoint is due."""
-        with trio.move_on_after(_LOOK_INTERVAL_S if self._wanted <= self._compacted else _LOOK_INTERVAL_S / 20):
+        with trio.move_on_after(_LOOK_INTERVAL_S if self._wanted <= self._compacted.value else _LOOK_INTERVAL_S / 20):
             return await self._inbox.drain()
         return []
 
@@ -215,6 +202,8 @@ class CheckpointerActor:
             case InstallSnapshot(_, snapshot):
                 installed = await self._install(snapshot)
                 await self._raft.send(SnapshotInstalled(snapshot.index, snapshot.term, installed=installed))
+            case WantCompaction(version):
+                self._wanted = max(self._wanted, version)
             case LookAtPages():
                 pass
             case _:

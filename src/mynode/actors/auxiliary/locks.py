@@ -10,15 +10,11 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.plumbing.alarms import Alarms
-from mynode.actors.plumbing.clear_gate import ClearGate
+from mynode.actors.plumbing.cluster_messages import NotHere
 from mynode.actors.plumbing.driving import drive
-from mynode.actors.plumbing.errand_messages import NotHere
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import (
-    RAFT_RESERVED,
     AdmitProposals,
     Appended,
     BatcherMessage,
@@ -36,6 +32,9 @@ from mynode.actors.protocol import (
     Unlock,
     WakeUp,
 )
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.links import PeerLinks
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_ADVISORY_LOCKS
@@ -134,10 +133,6 @@ class LocksActor:
         self._leaderless_ticks = 0
         self._is_ticking = False
 
-    def holders(self) -> set[int]:
-        """The process ids of this node's sessions that hold locks; for the simulation, which aims faults at them."""
-        return self._client.holders()
-
     async def run(self) -> None:
         """Run the actor until it is cancelled. No variable here may hold a view; see `Inbox.drain`."""
         try:
@@ -188,8 +183,8 @@ class LocksActor:
                         self._client.announce(release, is_urgent=is_urgent)
                     else:
                         self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
-            case LookAtLocks(question, answer):
-                answer(report(manager, question) if manager is not None and manager.is_open else NotHere())
+            case LookAtLocks(question, reply):
+                reply.answer(report(manager, question) if manager is not None and manager.is_open else NotHere())
             case LocksFromPeer(sender, received):
                 self._unreachable.discard(sender)
                 self._receive(sender, received)
@@ -226,10 +221,10 @@ class LocksActor:
             if index := manager.new_doubt():
                 self._access.ask_view(index, Forwarded(self._inbox.post, None))
             if admitted := manager.admit():
-                self._raft.post(AdmitProposals(manager.term, admitted))  # This always fits; see RAFT_RESERVED.
+                self._raft.post(AdmitProposals(manager.term, admitted))
             messages += manager.turned_away()
             if waiting := manager.newly_waiting():
-                self._batcher.post(SessionsWait(waiting))
+                self._batcher.offer(SessionsWait(waiting))
             for node, message in messages:
                 self._send(node, message)
             if not self._client.is_due:
@@ -243,7 +238,7 @@ class LocksActor:
         if node != self._node_id:
             self._links.post(node, (message,))
         elif isinstance(message, TurnedAway):
-            self._raft.post(ProposalTurnedAway(message), leave=RAFT_RESERVED)
+            self._raft.offer(ProposalTurnedAway(message))
         else:
             self._receive(node, message)
 

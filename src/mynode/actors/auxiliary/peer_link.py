@@ -12,7 +12,7 @@ import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import PeerMessage, PeerStream, PeerTransport
-from mynode.actors.protocol import RAFT_RESERVED, LinkBroken, PeerBatch, RaftMessage
+from mynode.actors.protocol import LinkBroken, PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
@@ -67,7 +67,7 @@ class PeerLinkActor:
     def post(self, batch: PeerBatch) -> bool:
         """Send messages at once if no others wait, or else queue them. Returns False if the queue is full."""
         stream = self._idle_stream
-        return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.post(batch)
+        return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.offer(batch)
 
     async def _next_messages(self, stream: PeerStream) -> list[PeerMessage]:
         self._idle_stream = stream
@@ -130,7 +130,7 @@ class PeerLinkActor:
                     report_at = inf
                     tried = ", ".join(map(str, self.addresses))
                     log.warning("peer unreachable", peer=self._peer, tried=tried, reason=error.message)
-            self._raft.post(LinkBroken(self._peer), leave=RAFT_RESERVED)
+            self._raft.offer(LinkBroken(self._peer))
             if unsent and not is_second_try:
                 continue
             unsent = []

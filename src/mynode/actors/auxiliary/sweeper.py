@@ -2,18 +2,19 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable
 from random import Random
 from typing import Final
 
 import structlog
 import trio
 
-from mynode.actors.auxiliary.own_statements import run_own_statement
-from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.own_statements import run_own_statement
+from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.protocol import WakeUp
 from mynode.base.ids import NodeId
-from mynode.mvcc.view import ReadView
-from mynode.raft.membership import Membership
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.data import SessionRegistry
@@ -36,39 +37,35 @@ class SweeperActor:
         self,
         node_id: NodeId,
         *,
+        inbox: Inbox[WakeUp],
         registry: SessionRegistry,
-        front: RpcFrontActor,
-        newest_view: Callable[[], ReadView],
-        membership: Callable[[], Membership],
+        front: SessionPort,
+        newest: NewestView,
+        raft: PublishedRaft,
         random: Random,
     ) -> None:
         self._node_id = node_id
         self._registry = registry
         self._front = front
-        self._newest_view = newest_view
-        self._membership = membership
+        self._newest = newest
+        self._raft = raft
         self._random = random
-        self._woken = trio.Event()
-        registry.left_temporary = self._wake
+        self._inbox = inbox
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         while True:
-            self._woken = trio.Event()
-            for database, schema in list(temporary_schemas(self._newest_view())):
+            for database, schema in list(temporary_schemas(self._newest.value)):
                 if self._is_left(schema):
                     await self._drop(database, schema)
             with trio.move_on_after(INTERVAL_S):
-                await self._woken.wait()
-
-    def _wake(self) -> None:
-        self._woken.set()
+                await self._inbox.drain()
 
     def _is_left(self, schema: str) -> bool:
         node = int(schema.removeprefix(f"{TEMPORARY}_").partition("_")[0])
         if node == self._node_id:
             return not self._registry.has_temporary(schema)
-        return node not in self._membership().members
+        return node not in self._raft.membership.members
 
     async def _drop(self, database: str, schema: str) -> None:
         sql = f"DROP SCHEMA IF EXISTS {schema} CASCADE"

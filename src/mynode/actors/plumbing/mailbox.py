@@ -15,17 +15,23 @@ from mynode.base.invariant import invariant, unreachable
 class Inbox[T]:
     """An actor's bounded queue of messages.
 
-    Senders either `post`, which never waits and returns False if the inbox is full, or `send`, which waits. The owner
-    takes all waiting messages at once, so that their work can be shared: one append, one fsync, one frame.
+    | sender calls | when `limit` messages wait                                                 |
+    |--------------|----------------------------------------------------------------------------|
+    | `offer`      | the message is refused; for everything that clients or peers can cause     |
+    | `post`       | it takes a slot of the `reserve`; for the few messages that cannot be lost |
+    | `send`       | it takes a slot of the `reserve`, or else waits                            |
+
+    The owner takes all waiting messages at once, so that their work can be shared: one append, one fsync, one frame.
 
     The owner of an empty inbox sleeps here, and not in the channel's `receive`, which takes a third longer.
 
     Invariant: `_sleeper` is set only while the channel is open and empty.
     """
 
-    def __init__(self, capacity: int) -> None:
-        self._sender, self._receiver = trio.open_memory_channel[T](capacity)
-        self._capacity = capacity
+    def __init__(self, limit: int, reserve: int = 0) -> None:
+        self._limit = limit
+        self._capacity = limit + reserve
+        self._sender, self._receiver = trio.open_memory_channel[T](self._capacity)
         self._waiting = 0
         self._is_open = True
         self._sleeper: trio.lowlevel.Task | None = None
@@ -39,17 +45,18 @@ class Inbox[T]:
         """How many messages the inbox can hold."""
         return self._capacity
 
-    def post(self, message: T, *, leave: int = 0) -> bool:
-        """Add a message without waiting.
+    def offer(self, message: T) -> bool:
+        """Add a message without waiting. Returns False if `limit` messages wait, or the owner has gone."""
+        return self._waiting < self._limit and self.post(message)
 
-        Returns False if the owner has gone, or if no more than `leave` slots are free: those are reserved for others.
-        """
-        if leave and self._waiting >= self._capacity - leave:
-            return False
+    def post(self, message: T) -> bool:
+        """Add a message for which the reserve has room. Returns False only if the owner has gone."""
         try:
             self._sender.send_nowait(message)
-        except trio.WouldBlock, trio.BrokenResourceError, trio.ClosedResourceError:
+        except trio.BrokenResourceError, trio.ClosedResourceError:
             return False
+        except trio.WouldBlock:
+            unreachable(f"the reserve of an inbox has room for every {type(message).__name__}")
         self._waiting += 1
         if (sleeper := self._sleeper) is not None:
             self._sleeper = None
@@ -59,12 +66,12 @@ class Inbox[T]:
     async def send(self, message: T) -> None:
         """Add a message, and wait while the inbox is full.
 
-        Only actors that come earlier in the order of `protocol` may use this, so that no two wait for each other.
+        `mynode.actors.protocol` says who may wait for whom, so that no two actors wait for each other.
 
         Raises:
             trio.BrokenResourceError: the owner has gone.
         """
-        if self.post(message):
+        if self._waiting < self._capacity and self.post(message):
             return
         self._waiting += 1
         try:

@@ -12,9 +12,9 @@ import structlog
 import trio
 
 from mynode.actors.plumbing.connection import Connection
-from mynode.actors.plumbing.health import Health, Trouble
 from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.plumbing.turns import SMALL_BYTES, Seat, Turns
+from mynode.actors.shared.health import Health, Trouble
+from mynode.actors.shared.scheduler import SMALL_BYTES, Scheduler, Seat
 from mynode.base.errors import CorruptionError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
@@ -112,7 +112,7 @@ class OpenSession:
         *,
         access: StateAccess,
         timeouts: Timeouts,
-        turns: Turns,
+        scheduler: Scheduler,
         health: Health,
     ) -> None:
         self.session = session
@@ -120,7 +120,7 @@ class OpenSession:
         self.timeouts = timeouts
         self._wake = wake
         self._access = access
-        self._turns = turns
+        self._scheduler = scheduler
         self._health = health
         self.started = 0.0
         self.view_deadline = inf
@@ -260,7 +260,7 @@ class OpenSession:
         self.send_releases()
         if self.seat is not None:
             self.seat.rest(0)
-            self._turns.leave(self.seat)
+            self._scheduler.leave(self.seat)
 
     # --- memory -------------------------------------------------------------------------------------------------------
 
@@ -276,7 +276,7 @@ class OpenSession:
             return True
         if self._is_running or not self.session.is_holding:
             return False
-        self._ending = self._turns.used_up()
+        self._ending = self._scheduler.used_up()
         self._wake()
         return True
 
@@ -286,6 +286,6 @@ class OpenSession:
         if held_bytes > SMALL_BYTES or self.seat is not None:
             seat = self.take_seat()
             seat.rest(held_bytes)
-            self._turns.leave(seat)
+            self._scheduler.leave(seat)
             if held_bytes <= SMALL_BYTES:
                 self.seat = None

@@ -13,7 +13,7 @@ from typing import Annotated, Protocol, TypeAlias
 
 from msgspec import Meta
 
-from mynode.actors.plumbing.errand_messages import ErrandMessage
+from mynode.actors.plumbing.cluster_messages import ClusterMessage
 from mynode.actors.plumbing.room import Room
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
@@ -169,7 +169,7 @@ class NodeStatus(Frozen):
     disk_full: bool = False
     """The node accepts no writes until there is space. Reads work if they need nothing newer than the node has."""
     troubles: tuple[str, ...] = ()
-    """A sentence for each problem of the node; see `actors.plumbing.health`."""
+    """A sentence for each problem of the node; see `actors.shared.health`."""
     durable_index: LogIndex = 0
     """The newest log entry that is safe on the node's disk."""
     warnings: tuple[str, ...] = ()
@@ -253,7 +253,7 @@ class ClockReading(Frozen):
 class Testimony(Frozen, tag=70):
     """How many committed entries the sender has stored, and the most that the receiver has ever told it of.
 
-    New in format 4; see `actors.auxiliary.witness`.
+    New in format 4; see `actors.shared.witness`.
     """
 
     stored: Annotated[int, Meta(ge=0, le=2**63 - 1)]
@@ -261,7 +261,7 @@ class Testimony(Frozen, tag=70):
 
 
 class TraceRequest(Frozen):
-    """Asks what the receiver has noted about these traced proposals; see `actors.auxiliary.tracer`."""
+    """Asks what the receiver has noted about these traced proposals; see `actors.shared.tracer`."""
 
     proposals: tuple[ProposalId, ...]
 
@@ -275,9 +275,9 @@ class TraceResponse(Frozen):
 TraceMessage: TypeAlias = TraceRequest | TraceResponse
 
 PeerMessage: TypeAlias = (
-    Message | LockMessage | BatchMessage | TraceMessage | ClockReading | Room | Testimony | ErrandMessage
+    Message | LockMessage | BatchMessage | TraceMessage | ClockReading | Room | Testimony | ClusterMessage
 )
-"""All messages between nodes: Raft, locks, batches, traces, the cluster clock, disk space and errands."""
+"""All messages between nodes: Raft, locks, batches, traces, the cluster clock, disk space and cluster requests."""
 Refuse: TypeAlias = Callable[[str], None]
 """Closes the stream on which a message arrived, for the given reason."""
 

@@ -21,10 +21,10 @@ from typing import Any, Final
 import trio
 
 from mynode.actors.plumbing.commit_delay import Load
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, RunEarly
+from mynode.actors.shared.links import PeerLinks
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId, Term
 from mynode.base.invariant import unreachable
@@ -185,7 +185,7 @@ class ShortWaits[T]:
         leader, term = self._leader
         requests = BatchRequests(term, self._epoch, jobs, self._load.percent(trio.current_time()))
         if leader == self._node_id:
-            return self._batcher.post(Jobs(leader, requests))
+            return self._batcher.offer(Jobs(leader, requests))
         return self._links.post(leader, (requests,))
 
     def answered(self, message: BatchAnswers) -> None:

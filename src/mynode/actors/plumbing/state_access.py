@@ -10,12 +10,9 @@ from typing import Final
 
 import trio
 
-from mynode.actors.auxiliary.space import LOOK_AGAIN_S, UNMEASURED_BYTES, SpaceActor
-from mynode.actors.plumbing.alarms import Alarms
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.protocol import (
-    RAFT_RESERVED,
     AbandonProposal,
     LockAsk,
     LocksMessage,
@@ -26,6 +23,8 @@ from mynode.actors.protocol import (
     StateMessage,
     Unlock,
 )
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.space import LOOK_AGAIN_S, UNMEASURED_BYTES, DiskSpace
 from mynode.base.errors import NodeBusyError, OutcomeUnknownError
 from mynode.base.ids import TRACED, ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
@@ -77,7 +76,7 @@ class StateAccess:
         proposal_ids: ProposalIds,
         measures: Measures,
         alarms: Alarms,
-        space: SpaceActor,
+        space: DiskSpace,
     ) -> None:
         self._raft = raft
         self._locks = locks
@@ -107,14 +106,14 @@ class StateAccess:
     def ask_view(self, at_least: Version, reply: Reply[ReadView]) -> None:
         """Like `open_view`, for a version that is not applied yet. The caller waits for the reply."""
         self.hurry()
-        if not self._state_machine.post(OpenViews(at_least, (reply,))):
+        if not self._state_machine.offer(OpenViews(at_least, (reply,))):
             reply.answer(_busy())
 
     def hurry(self) -> None:
         """Somebody at this node waits for entries. A busy leader would send them only with its heartbeats."""
         if trio.current_time() - self._hurried_s > HURRY_INTERVAL_S:
             self._hurried_s = trio.current_time()
-            self._raft.post(ReadAsk(Reply()), leave=RAFT_RESERVED)
+            self._raft.offer(ReadAsk(Reply()))
 
     async def open_fresh_view(self) -> ReadView:
         """A view that includes every write acknowledged so far on any node."""
@@ -204,10 +203,10 @@ class StateAccess:
 
     def abandon(self, id_: ProposalId) -> None:
         """Let raft answer the proposal soon, even without an outcome."""
-        self._raft.post(AbandonProposal(id_))  # This always fits; see RAFT_RESERVED.
+        self._raft.post(AbandonProposal(id_))
 
     def _ask_raft(self, ask: ReadAsk | ProposeAsk) -> None:
-        if not self._raft.post(ask, leave=RAFT_RESERVED):
+        if not self._raft.offer(ask):
             raise _busy()
 
 

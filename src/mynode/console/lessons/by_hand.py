@@ -53,7 +53,7 @@ class Puppets:
             self.happen(node, Persisted(effects.persist.number))
         else:
             self._sent += [(node, send) for send in [*sends, *effects.send_after_persist]]
-        self.recorder.state(node, self.cores[node].status())
+        self.recorder.state(node, self.cores[node].standing())
 
     def deliver(self, order: Callable[[NodeId, NodeId], object] = lambda sender, to: 0) -> bool:
         """Deliver the sent messages, sorted by `order`. Returns whether there were any."""

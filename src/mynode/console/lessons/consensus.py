@@ -2,6 +2,8 @@
 
 from __future__ import annotations
 
+from functools import partial
+
 import trio
 
 from mynode.base.errors import NotYetError
@@ -34,7 +36,7 @@ async def replication(stage: Stage) -> None:
     async with trio.open_nursery() as nursery:
         nursery.start_soon(lambda: stage.run("INSERT INTO note VALUES (1, 'hello')", at=other))
         nodes = stage.cluster.nodes
-        await stage.until(lambda: nodes[leader].raft.status().last_index > before)
+        await stage.until(lambda: nodes[leader].raft.standing.last_index > before)
         stage.step(
             "The leader makes it an entry",
             "The leader gives the write the next number in its log, and sends this entry to all followers. Each "
@@ -94,7 +96,7 @@ async def snapshot(stage: Stage) -> None:
     behind = stage.commit(leader)
     await trio.sleep(PATIENCE_TICKS * TICK_MS / 1_000 + 1)
     number = 0
-    while stage.cluster.nodes[leader].raft.status().first_index <= behind + 1:
+    while (await stage.cluster.nodes[leader].raft_status()).first_index <= behind + 1:
         await stage.run(f"INSERT INTO note VALUES ({number}, '{'x' * 500}')", at=leader)
         number += 1
     stage.step(
@@ -110,13 +112,13 @@ async def snapshot(stage: Stage) -> None:
     )
     stage.say(f"node {away} starts")
     await stage.cluster.start(away)
-    await stage.until(lambda: away in stage.cluster.nodes and _gets_snapshot(stage, away))
+    await stage.until_found(partial(_gets_snapshot, stage, away), True)
     stage.step(
         "It gets a snapshot",
         "So the leader sends a snapshot instead: a copy of its tables, in pieces. If the connection breaks, the "
         "transfer continues where it stopped.",
     )
-    await stage.until(lambda: not _gets_snapshot(stage, away))
+    await stage.until_found(partial(_gets_snapshot, stage, away), False)
     stage.step(
         "The log continues from there",
         "The node replaces its old data with the snapshot, in one step that a crash cannot cut in half. Then it gets "
@@ -127,8 +129,8 @@ async def snapshot(stage: Stage) -> None:
     await trio.sleep(0.05)
 
 
-def _gets_snapshot(stage: Stage, node: NodeId) -> bool:
-    peers = [peer for each in stage.cluster.nodes.values() for peer in each.raft.status().peers]
+async def _gets_snapshot(stage: Stage, node: NodeId) -> bool:
+    peers = [peer for each in list(stage.cluster.nodes.values()) for peer in (await each.raft_status()).peers]
     return any(peer.peer == node and peer.state == "snapshot" for peer in peers)
 
 

@@ -55,13 +55,21 @@ class Stage:
                 return
             await trio.sleep(LATENCY_S)
 
+    async def until_found(self, look: Callable[[], Awaitable[object]], wanted: object) -> None:
+        """Like `until`, for a condition that asks the nodes."""
+        found = await look()
+        while found != wanted:
+            await trio.sleep(LATENCY_S)
+            found = await look()
+        self._noticed_s = trio.current_time()
+
     def has(self, role: Role) -> bool:
         """Whether a running node has this role."""
-        return any(node.raft.status().role is role for node in self.cluster.nodes.values())
+        return any(node.raft.standing.role is role for node in self.cluster.nodes.values())
 
     def commit(self, node: NodeId) -> int:
         """The node's commit index."""
-        return self.cluster.nodes[node].raft.status().commit
+        return self.cluster.nodes[node].raft.standing.commit
 
     async def run(self, sql: str, *, at: NodeId | None = None) -> object:
         """Run a statement, perhaps at a certain node; returns the first value of its result, if there is one."""

@@ -30,8 +30,8 @@ async def stale_read(stage: Stage) -> None:
         "now, so it can commit nothing. After a second, it gives up.",
     )
     stage.cluster.network.partition([old, with_it], others)
-    await stage.until(lambda: any(stage.cluster.nodes[node].raft.status().leader in others for node in others))
-    new = next(node for node in others if stage.cluster.nodes[node].raft.status().leader == node)
+    await stage.until(lambda: any(stage.cluster.nodes[node].raft.leader_id in others for node in others))
+    new = next(node for node in others if stage.cluster.nodes[node].raft.leader_id == node)
     stage.step(
         "The majority goes on",
         f"The three elect node {new}, and a client changes the row there.",
@@ -57,7 +57,7 @@ async def stale_read(stage: Stage) -> None:
         f"Node {old} learns of the newer term and follows. The same query now finds the new value.",
     )
     stage.cluster.network.heal()
-    await stage.until(lambda: stage.cluster.nodes[old].raft.status().leader == new)
+    await stage.until(lambda: stage.cluster.nodes[old].raft.leader_id == new)
     invariant(await stage.run("SELECT words FROM note WHERE id = 1", at=old) == "new", "the new value is found")
     await trio.sleep(0.05)
 

@@ -10,7 +10,7 @@ from typing import Annotated, Literal, TypeAlias
 from msgspec import Meta
 
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import Errand
+from mynode.base.pausing import NodeRequest
 
 _Pid: TypeAlias = Annotated[int, Meta(ge=0, lt=2**31)]
 _Id: TypeAlias = Annotated[int, Meta(ge=0, lt=2**32)]
@@ -33,15 +33,15 @@ class Lock(Frozen):
     advisory: tuple[_Id, _Id, _Id, Literal[1, 2]] | None = None
 
 
-class ListLocks(Errand, tag="list locks"):
+class ListLocks(NodeRequest, tag="list locks"):
     """Asks for all locks. Result: a `LockList`."""
 
 
-class ListWaits(Errand, tag="list waits"):
+class ListWaits(NodeRequest, tag="list waits"):
     """Asks for the locks that are not granted. Result: a `LockList`, or None if no leader answers the first time."""
 
 
-class FindBlockers(Errand, tag="find blockers"):
+class FindBlockers(NodeRequest, tag="find blockers"):
     """Asks for whom a session waits. Result: `Blockers`."""
 
     pid: int

@@ -6,18 +6,18 @@ from collections.abc import Callable
 from datetime import datetime, timedelta
 from typing import Final, Protocol
 
-from mynode.base.pausing import Errand, wait_for
+from mynode.base.pausing import NodeRequest, wait_for
 from mynode.sql.functions.function import Function
 from mynode.values.types import FLOAT, INTERVAL, TIMESTAMPTZ, VOID
 
 
-class Sleep(Errand):
+class Sleep(NodeRequest):
     """Waits for this long. Result: None."""
 
     seconds: float
 
 
-class InThread(Errand):
+class InThread(NodeRequest):
     """Waits for a long call of C code that releases the GIL and raises nothing. Result: what it returns."""
 
     work: Callable[[], object]

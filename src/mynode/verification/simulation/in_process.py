@@ -81,7 +81,7 @@ class MemoryNetwork:
         if self.recorder is not None:
             self.recorder.links(self.cut)
             running = self.nodes.get(node)
-            self.recorder.state(node, None if running is None else running.raft.status())
+            self.recorder.state(node, None if running is None else running.raft.standing)
         return trio.current_time()
 
     def heal(self) -> None:

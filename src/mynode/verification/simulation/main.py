@@ -33,7 +33,7 @@ import trio
 import trio._core._run as trio_run
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary import collector
+from mynode.actors.jobs import collector
 from mynode.base.errors import DiskFullError, NoQuorumError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version

@@ -13,7 +13,6 @@ from trio_util import AsyncValue
 
 from mynode.base.errors import MyNodeError, NotYetError
 from mynode.base.ids import NodeId
-from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.storage.pages.format import FILE_NAME
 from mynode.verification.simulation.in_process import InProcessCluster
@@ -101,7 +100,7 @@ class Nemesis:
         voters = [each for each in self._voters() if each not in self._down]
         if not voters or 2 * (len(self._down) + 1) >= len(voters) + len(self._down):
             return None
-        leaders = [each for each in voters if self._cluster.nodes[each].raft.status().role is Role.LEADER]
+        leaders = [each for each in voters if self._cluster.nodes[each].raft.leads]
         victim = self._random.choice([*voters, *leaders, *leaders])
         self._down.add(victim)
         self._all_up.value = False
@@ -248,7 +247,12 @@ class Nemesis:
         """Wait a little for a node whose session keeps a lock while a client pauses. Other faults seldom meet one."""
         before: set[tuple[NodeId, int]] = set()
         for _ in range(16):
-            holders = {(node_id, pid) for node_id, node in self._cluster.nodes.items() for pid in node.locks.holders()}
+            holders = {
+                (node_id, pid)
+                for node_id, node in self._cluster.nodes.items()
+                for pid, backend in node.registry.backends.by_pid.items()
+                if backend.holds_locks()
+            }
             if (lasting := holders & before) and self._pauses.count:
                 return self._random.choice(sorted(lasting))[0]
             before = holders

@@ -21,7 +21,7 @@ from collections.abc import Callable, Iterable, Sequence
 
 from mynode.actors.plumbing.ports import PeerMessage
 from mynode.base.ids import NodeId
-from mynode.raft.effects import RaftStatus
+from mynode.raft.effects import Standing
 from mynode.raft.messages import (
     AppendRequest,
     AppendResponse,
@@ -74,7 +74,7 @@ class Recorder:
         """Record a note for the viewer."""
         self._write({"say": text})
 
-    def state(self, node: NodeId, status: RaftStatus | None) -> None:
+    def state(self, node: NodeId, status: Standing | None) -> None:
         """The node's state now; None if it is down."""
         state: dict[str, object] = {"node": node, "role": "down"}
         if status is not None:

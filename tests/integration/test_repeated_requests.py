@@ -5,7 +5,8 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.plumbing.errand_messages import ErrandRequest
+from mynode.actors.plumbing.cluster_messages import ClusterRequest
+from mynode.actors.plumbing.mailbox import Forwarded
 from mynode.base.errors import ConnectionFailedError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
@@ -21,8 +22,8 @@ async def test_numbers_that_are_given_back_twice_are_handed_out_once(nursery, au
 
     async def breaks_once(self, messages):
         await send(self, messages)
-        if not broke and any(isinstance(m, ErrandRequest) and isinstance(m.errand, ReturnNumbers) for m in messages):
-            broke.extend(m.errand for m in messages if isinstance(m, ErrandRequest))
+        if not broke and any(isinstance(m, ClusterRequest) and isinstance(m.body, ReturnNumbers) for m in messages):
+            broke.extend(m.body for m in messages if isinstance(m, ClusterRequest))
             await trio.sleep(0.05)
             raise ConnectionFailedError("connection reset")
 
@@ -41,8 +42,8 @@ async def test_numbers_that_are_given_back_twice_are_handed_out_once(nursery, au
 async def test_setval_whose_answer_is_lost_takes_effect_once(nursery, autojump_clock, fails_over):
     async with users(nursery, "CREATE SEQUENCE s") as (cluster, (leader, follower, other)):
         setting = follower.begins("SELECT setval('s', 100)")
-        errands = cluster.nodes[leader.node].errands
-        errands._respond = lambda *_: delattr(errands, "_respond")
+        inbox = cluster.nodes[leader.node]._requests_inbox
+        inbox.offer = lambda message: delattr(inbox, "offer") if isinstance(message, Forwarded) else inbox.post(message)
         await trio.sleep(0.2)
         assert await leader("SELECT nextval('s')") + await other("SELECT nextval('s')") == [101, 102]
         if fails_over:

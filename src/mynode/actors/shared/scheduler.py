@@ -128,7 +128,7 @@ class Seat:
         self.turns, self.grown_bytes, self.must_fail = 0, held_bytes, False
 
 
-class Turns:
+class Scheduler:
     """Gives turns to the statements of one node.
 
     Args:

@@ -6,16 +6,17 @@ from collections.abc import Mapping
 from contextlib import closing
 from random import Random
 
-from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
+from mynode.relation.roles import SUPERUSER
 from mynode.session.api import ErrorInfo, StatementRequest
 from mynode.session.settings import DATABASE, WITHOUT_LIMITS, Settings
 from mynode.session.state import SessionState
 
 
 async def run_own_statement(
-    front: RpcFrontActor,
+    front: SessionPort,
     random: Random,
     database: str,
     sql: str,
@@ -35,7 +36,7 @@ async def run_own_statement(
         state=SessionState(Settings({DATABASE: database, **WITHOUT_LIMITS, **settings})).encoded(),
     )
     try:
-        with closing(front.connect()) as connection:
+        with closing(front.connect(SUPERUSER)) as connection:
             connection.client.is_own = True
             connection.submit([request])
             return next((reply.error for reply in await connection.replies() if reply.error is not None), None)

@@ -1,4 +1,4 @@
-"""The messages in which nodes exchange errands and their results.
+"""The messages in which nodes ask each other about sequences, locks, sessions and old versions, and answer.
 
 Each is a msgpack array of its tag and its fields, which msgspec checks against these annotations.
 """
@@ -11,9 +11,9 @@ from msgspec import Meta
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import Errand
+from mynode.base.pausing import NodeRequest
 from mynode.base.remote_errors import error_from_wire
-from mynode.relation.counter_records import CounterErrand, Grant, ReturnNumbers, SequenceState
+from mynode.relation.counter_records import CounterRequest, Grant, ReturnNumbers, SequenceState
 from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, LockList, LockQuestion
 
@@ -22,11 +22,11 @@ _Number: TypeAlias = Annotated[int, Meta(ge=0, le=2**63 - 1)]
 
 
 class NotHere(Frozen, tag="not here"):
-    """The node did not answer, does not lead, or is too busy. The errand may still take effect."""
+    """The node did not answer, does not lead, or is too busy. The request may still take effect."""
 
 
 class Failed(Frozen, tag="failed"):
-    """The errand ended with an error for the client."""
+    """The request ended with an error for the client."""
 
     sqlstate: str
     message: str
@@ -42,13 +42,13 @@ class Failed(Frozen, tag="failed"):
         return error_from_wire(self.sqlstate, self.message, hint=self.hint)
 
 
-class ListBackends(Errand, tag="list"):
+class ListBackends(NodeRequest, tag="list"):
     """Asks other nodes about all their sessions, or about one. Result: a `BackendList`."""
 
     pid: int | None
 
 
-class SignalBackend(Errand, tag="signal"):
+class SignalBackend(NodeRequest, tag="signal"):
     """See `Backends.signal`. Result: `Signalled`."""
 
     pid: int
@@ -56,7 +56,7 @@ class SignalBackend(Errand, tag="signal"):
     secret: int | None = None
 
 
-class CancelBackend(Errand, tag="cancel"):
+class CancelBackend(NodeRequest, tag="cancel"):
     """A `SignalBackend` that only cancels, and expires. New in format 4. Result: `Signalled`.
 
     Attributes:
@@ -80,7 +80,7 @@ class Signalled(Frozen, tag="signalled"):
     was_found: bool
 
 
-class FindOldest(Errand, tag="find oldest"):
+class FindOldest(NodeRequest, tag="find oldest"):
     """Asks which versions a node's sessions still need. Result: `Oldest`.
 
     Attributes:
@@ -97,7 +97,7 @@ class Oldest(Frozen, tag="oldest"):
     needed: _Number | None
 
 
-class Compact(Errand, tag="compact"):
+class Compact(NodeRequest, tag="compact"):
     """Asks a node to compact its files once it has applied this version. Result, at once: `Compaction`."""
 
     version: _Number
@@ -110,26 +110,26 @@ class Compaction(Frozen, tag="compaction"):
     is_done: bool
 
 
-PeerErrand: TypeAlias = (
-    FindOldest | Compact | CounterErrand | ReturnNumbers | ListBackends | SignalBackend | CancelBackend | LockQuestion
+RequestBody: TypeAlias = (
+    FindOldest | Compact | CounterRequest | ReturnNumbers | ListBackends | SignalBackend | CancelBackend | LockQuestion
 )
 Result: TypeAlias = (
     Oldest | Compaction | BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed
 )
 
 
-class ErrandRequest(Frozen, tag=100):
-    """Asks another node to carry out an errand."""
+class ClusterRequest(Frozen, tag=100):
+    """Asks another node to carry out a request."""
 
     number: _Number
-    errand: PeerErrand
+    body: RequestBody
 
 
-class ErrandResponse(Frozen, tag=101):
+class ClusterResponse(Frozen, tag=101):
     """The result for the request with this number."""
 
     number: _Number
     result: Result
 
 
-ErrandMessage: TypeAlias = ErrandRequest | ErrandResponse
+ClusterMessage: TypeAlias = ClusterRequest | ClusterResponse

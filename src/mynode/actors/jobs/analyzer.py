@@ -10,8 +10,10 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.auxiliary.own_statements import run_own_statement
-from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.own_statements import run_own_statement
+from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.mvcc.keyspace import CATALOG, INDEXES
@@ -34,7 +36,7 @@ _CHANGED_ROWS: Final = 100
 _CHANGED_SHARE: Final = 0.1
 """A table is due when `_CHANGED_ROWS` and this share of its rows have changed."""
 _REST: Final = 10
-"""After an analysis, the actor rests this many times as long as the analysis took, but at most `_AGAIN_AFTER_S`."""
+"""After an analysis, the job rests this many times as long as the analysis took, but at most `_AGAIN_AFTER_S`."""
 
 
 class _Watched(Frozen):
@@ -52,30 +54,27 @@ class _Watched(Frozen):
     slots: frozenset[int]
 
 
-class AnalyzerActor:
+class Analyzer:
     """Looks for changed tables every few seconds. If no row and no table has changed, that costs one look at the tree.
 
     A table is analyzed by an ordinary ANALYZE, which pauses for other statements and reads without locks. It gives up
     if the table is locked against writers, and a later round tries again. A partitioned table follows its
     partitions. Temporary tables are left to their sessions.
-
-    Args:
-        is_responsible: whether this node leads.
     """
 
     def __init__(
         self,
         *,
-        front: RpcFrontActor,
-        newest_view: Callable[[], ReadView],
+        front: SessionPort,
+        newest: NewestView,
         catalog_of: Callable[[Transaction], Catalog],
-        is_responsible: Callable[[], bool],
+        raft: PublishedRaft,
         random: Random,
     ) -> None:
         self._front = front
-        self._newest_view = newest_view
+        self._newest = newest
         self._catalog_of = catalog_of
-        self._is_responsible = is_responsible
+        self._raft = raft
         self._random = random
         self._seen: Version = 0
         self._tables: dict[int, _Watched] = {}
@@ -83,10 +82,10 @@ class AnalyzerActor:
         self._analyzed_at: dict[int, float] = {}
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Run the job until it is cancelled."""
         while True:
             await trio.sleep(INTERVAL_S)
-            if self._is_responsible():
+            if self._raft.leads:
                 await self._note_changes()
                 for table_id in sorted(self._waiting):
                     await trio.lowlevel.checkpoint()
@@ -94,7 +93,7 @@ class AnalyzerActor:
 
     async def _note_changes(self) -> None:
         """Add the tables that have changed since the last round, or are new, to the waiting ones."""
-        view, seen = self._newest_view(), self._seen
+        view, seen = self._newest.value, self._seen
         self._seen = view.version
         if not view.newest_exceeds(CATALOG, INDEXES, seen):
             return
@@ -134,7 +133,7 @@ class AnalyzerActor:
         if rest_s is not None:
             started = trio.current_time()
             rested_s = started - self._analyzed_at[table_id] if table_id in self._analyzed_at else _AGAIN_AFTER_S
-            if rested_s < rest_s or not self._is_responsible():
+            if rested_s < rest_s or not self._raft.leads:
                 return
             self._analyzed_at[table_id] = started
             sql = f"ANALYZE (AUTOMATIC) {table.name}"
@@ -149,7 +148,7 @@ class AnalyzerActor:
 
     def _rest_before(self, table_id: int) -> float | None:
         """How long after its last analysis the table is due; None if too little has changed."""
-        view = self._newest_view()
+        view = self._newest.value
         now, statistics = changes_of(view.tree, table_id), statistics_of(view, table_id)
         if not now.is_settled:
             return inf

@@ -1,4 +1,4 @@
-"""witness: notices a node that was started with an old copy of its data directory.
+"""Notices a node that was started with an old copy of its data directory.
 
 Such a node has forgotten writes that it acknowledged. Together with a node that is behind, it could elect a leader
 that lacks them. So each node tells the others how many committed entries it has stored, and they remember that, in the
@@ -12,7 +12,6 @@ place, a little late. If it is old or damaged, the node only notices less.
 from __future__ import annotations
 
 import struct
-from collections.abc import Callable
 from contextlib import closing, suppress
 from typing import Final
 
@@ -21,11 +20,11 @@ import trio
 
 from mynode.actors.log_store import RunBlocking
 from mynode.actors.plumbing.ports import Testimony
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.base.disk import Disk
 from mynode.base.errors import DiskFullError
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import MAX_PEERS
-from mynode.raft.effects import RaftStatus
 
 WITNESS_FILE: Final = "witness"
 _STORE_INTERVAL_S: Final = 5.0
@@ -33,19 +32,16 @@ _PAIRS: Final = struct.Struct(f">{2 * MAX_PEERS}Q")
 _CHECKSUM_BYTES: Final = 4
 
 
-class WitnessActor:
-    """Remembers how far the other members have been. It has no inbox.
+class Witness:
+    """Remembers how far the other members have been. A testimony counts at once, before the rest of its frame.
 
     Args:
-        status: returns Raft's status.
         displaced: set if this node has lost entries.
     """
 
-    def __init__(
-        self, disk: Disk, *, status: Callable[[], RaftStatus], displaced: trio.Event, run_blocking: RunBlocking
-    ) -> None:
+    def __init__(self, disk: Disk, *, raft: PublishedRaft, displaced: trio.Event, run_blocking: RunBlocking) -> None:
         self._disk = disk
-        self._status = status
+        self._raft = raft
         self._displaced = displaced
         self._run_blocking = run_blocking
         self._seen = _read(disk)
@@ -53,21 +49,20 @@ class WitnessActor:
 
     def testimony(self, peer: NodeId) -> Testimony:
         """What to tell this peer."""
-        status = self._status()
-        return Testimony(min(status.commit, status.durable_index), self._seen.get(peer, 0))
+        standing = self._raft.standing
+        return Testimony(min(standing.commit, standing.durable_index), self._seen.get(peer, 0))
 
     def heard(self, peer: NodeId, testimony: Testimony) -> None:
         """A peer has said how far it is, and how far it has seen this node."""
-        status = self._status()
-        if testimony.seen > status.last_index:
+        if testimony.seen > self._raft.standing.last_index:
             self._displaced.set()
-        elif testimony.stored > self._seen.get(peer, 0) and peer in (members := status.membership.members):
+        elif testimony.stored > self._seen.get(peer, 0) and peer in (members := self._raft.membership.members):
             self._seen = {node: index for node, index in self._seen.items() if node in members}
             self._seen[peer] = testimony.stored
             self._has_news.set()
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Store the news, until cancelled."""
         while True:
             await self._has_news.wait()
             self._has_news = trio.Event()

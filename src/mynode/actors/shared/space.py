@@ -1,4 +1,4 @@
-"""space: keeps a reserve on the node's disk, so that a cluster whose disks fill up still has a way out.
+"""Keeps a reserve on the node's disk, so that a cluster whose disks fill up still has a way out.
 
 All nodes hold the same data, so their disks fill together. Without room, nobody could be elected, and nothing deleted.
 
@@ -28,18 +28,18 @@ import structlog
 import trio
 
 from mynode.actors.log_store import RunBlocking
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.room import AMPLE, Room, Verdict, reserve_for, verdict
-from mynode.actors.protocol import RAFT_RESERVED, DiskFull, LookAtPages, PagesMessage, RaftMessage, TransferAsk
+from mynode.actors.protocol import DiskFull, LookAtPages, PagesMessage, RaftMessage, TransferAsk
+from mynode.actors.shared.links import PeerLinks
 from mynode.base.disk import Space
 from mynode.base.disk.ballast import BallastedDisk
 from mynode.base.errors import CorruptionError, ReserveError, ScatteredWritesError
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import COLLECT_STEP_LEAVES, KIB, MAX_RESERVE_BYTES, MIB, MIN_LOG_MARGIN_BYTES
 from mynode.machine.demands import MOST_COPIED_BYTES, Demand, Purpose, copied_bytes, unfolded_bytes
-from mynode.raft.membership import Membership
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES
 
@@ -69,8 +69,8 @@ _LEFT_BEHIND: Final = "its disk is full, so it stores no more writes; the other 
 _WAY_OUT: Final = "Enlarge the disks, or free space with DROP, TRUNCATE or DELETE, and then VACUUM FULL."
 
 
-class SpaceActor:
-    """Measures the node's room, and answers the other actors' questions about it. It has no inbox.
+class DiskSpace:
+    """Measures the node's room, and answers the actors' questions about it. Each proposal and each entry asks.
 
     Args:
         log_bytes: returns the size of the raft log.
@@ -94,9 +94,8 @@ class SpaceActor:
         links: PeerLinks,
         raft: Inbox[RaftMessage],
         checkpointer: Inbox[PagesMessage],
-        membership: Callable[[], Membership],
+        published: PublishedRaft,
         is_current: Callable[[NodeId], bool],
-        leader: Callable[[], NodeId | None],
         run_blocking: RunBlocking,
     ) -> None:
         self._node_id = node_id
@@ -107,9 +106,8 @@ class SpaceActor:
         self._links = links
         self._raft = raft
         self._checkpointer = checkpointer
-        self._membership = membership
+        self._published = published
         self._is_current = is_current
-        self._leader = leader
         self._run_blocking = run_blocking
         self.log_is_stuck = self.checkpoint_is_stuck = self.is_tight = False
         self.proposed_bytes = 0
@@ -202,7 +200,7 @@ class SpaceActor:
         self._woken.set()
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Measure again and again, and tell the peers, until cancelled."""
         has_told = False
         while True:
             self._woken = trio.Event()
@@ -213,10 +211,10 @@ class SpaceActor:
             self._look_at_bytes = self.engine.dirtied_bytes + step_bytes
             if self.is_tight or has_told:
                 has_told = self.is_tight
-                for peer in filter(self._is_current, self._membership().members.keys() - {self._node_id}):
+                for peer in filter(self._is_current, self._published.membership.members.keys() - {self._node_id}):
                     self._links.post(peer, (room if self.is_tight else AMPLE,))
             if self._wants_checkpoint and not len(self._checkpointer):
-                self._checkpointer.post(LookAtPages())
+                self._checkpointer.offer(LookAtPages())
             self._hand_over()
             self._log_changes()
             await self._fit_ballast()
@@ -248,14 +246,14 @@ class SpaceActor:
         """Of the other voters that answer. They have probably written as much as this node since they spoke."""
         oldest_s, rooms = trio.current_time() - _SILENT_S, {}
         self._reports = {peer: report for peer, report in self._reports.items() if report[1] > oldest_s}
-        for peer in self._membership().voters:
+        for peer in self._published.membership.voters:
             if peer != self._node_id and self._heard_s.get(peer, -inf) > oldest_s:
                 room, _, dirtied_bytes = self._reports.get(peer, (AMPLE, 0, 0))
                 rooms[peer] = replace(room, now=room.now - 2 * max(0, self.engine.dirtied_bytes - dirtied_bytes))
         return rooms
 
     def _quorum(self) -> int:
-        return len(self._membership().voters) // 2 + 1
+        return len(self._published.membership.voters) // 2 + 1
 
     def _roomy_peers(self) -> list[NodeId]:
         """The peers that have their reserve, the one with the most room last; none if they are no majority.
@@ -269,14 +267,14 @@ class SpaceActor:
     def unwaited_peers(self) -> set[NodeId]:
         """The followers for which the leader keeps no entries. If it uses up its own reserve, these are all."""
         if self._room.now < self._room.reserve // 4:
-            return set(self._membership().members)
+            return set(self._published.membership.members)
         return {peer for peer, (room, _, _) in self._reports.items() if room.is_left_behind}
 
     def _hand_over(self) -> None:
-        is_short = not self._room.may_lead and self._leader() == self._node_id
+        is_short = not self._room.may_lead and self._published.leader_id == self._node_id
         if is_short and trio.current_time() >= self._hand_over_after_s and (peers := self._roomy_peers()):
             self._hand_over_after_s = trio.current_time() + _LEFT_BEHIND_S
-            self._raft.post(TransferAsk(peers[-1], Reply()), leave=RAFT_RESERVED)
+            self._raft.offer(TransferAsk(peers[-1], Reply()))
 
     # --- proposals ----------------------------------------------------------------------------------------------------
 
@@ -290,7 +288,7 @@ class SpaceActor:
         rooms, size_bytes = by_node.values(), demand.size_bytes
         if demand.purpose is Purpose.CLEANING:  # The room that was set aside for folding is now at its disposal.
             size_bytes -= self._unfolded_bytes
-        voters, quorum = len(self._membership().voters), self._quorum()
+        voters, quorum = len(self._published.membership.voters), self._quorum()
 
         def decide(size_bytes: int) -> Verdict:
             """Every voter may have as much on its way as this one."""
@@ -307,7 +305,7 @@ class SpaceActor:
             found = decide(size_bytes)
         if found is Verdict.REFUSE:
             raise self.refusal(demand)
-        if not by_node.get(self._leader() or 0, AMPLE).may_lead and len(_whole(by_node)) >= quorum:
+        if not by_node.get(self._published.leader_id or 0, AMPLE).may_lead and len(_whole(by_node)) >= quorum:
             found = Verdict.WAIT
         if found is Verdict.WAIT:
             self._woken.set()
@@ -377,7 +375,7 @@ class SpaceActor:
         if self._wants_checkpoint and not self.checkpoint_is_stuck:
             self._woken.set()
             return False
-        if is_dispensable := bool(self._roomy_peers()) and self._leader() != self._node_id:
+        if is_dispensable := bool(self._roomy_peers()) and self._published.leader_id != self._node_id:
             self._note_left_behind(_LEFT_BEHIND)
         return not is_dispensable
 
@@ -407,10 +405,14 @@ class SpaceActor:
         if words is not None:
             self._left_behind_until_s = trio.current_time() + _LEFT_BEHIND_S
         is_changed = self._is_left_behind != (words is not None)
-        if (is_changed or words) and self._raft.post(DiskFull(words is not None, words or ""), leave=RAFT_RESERVED):
+        if (is_changed or words) and self._raft.offer(DiskFull(words is not None, words or "")):
             self._is_left_behind = words is not None
             if is_changed:
                 self._woken.set()
+
+    def drop_cache(self) -> None:
+        """See `PageEngine.drop_cache`. Only this object knows the engine after a snapshot has replaced it."""
+        self.engine.drop_cache()
 
     # --- for the checkpointer -----------------------------------------------------------------------------------------
 
@@ -438,6 +440,10 @@ class SpaceActor:
     def free_bytes(self) -> float:
         """What the file system has free, with the ballast."""
         return inf if self._space is None else self._space.free_bytes
+
+    def file_bytes(self) -> int:
+        """The size of the page file."""
+        return self.engine.file_bytes()
 
     def spare_bytes(self) -> float:
         """By how much the data can grow before this node reaches its reserve."""

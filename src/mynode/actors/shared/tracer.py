@@ -1,4 +1,4 @@
-"""tracer: notes when the entries of traced statements pass this node, and collects the notes of the other nodes.
+"""Notes when the entries of traced statements pass this node, and collects the notes of the other nodes.
 
 `session.tracing` describes what a trace is. The ids of traced proposals begin with `TRACED`, and those of all others
 are lower. So raft finds traced entries with one comparison each, and usually finds none:
@@ -16,44 +16,77 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias
 
+import structlog
 import trio
 
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import PeerMessage, TraceMessage, TraceRequest, TraceResponse
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.base.frozen import Frozen
 from mynode.base.ids import TRACED, NodeId, ProposalId
-from mynode.raft.membership import Membership
+from mynode.base.log_throttle import LogThrottle
 from mynode.raft.messages import Entry
 from mynode.session.effects import CollectedMarks
-from mynode.session.tracing import Point
+from mynode.session.tracing import Point, Trace
+
+log = structlog.get_logger(__name__)
 
 TRACES_KEPT: Final = 256
 COLLECT_TIMEOUT_S: Final = 0.5
 ASK_AGAIN_S: Final = 0.05
+_COMMENT_CHARS: Final = 1_000
 
 Post: TypeAlias = Callable[[NodeId, tuple[PeerMessage, ...]], bool]
 """Sends messages to a peer; see `PeerLinks.post`."""
 
 
+class EndedTrace(Frozen):
+    """The trace of a statement that has ended.
+
+    Attributes:
+        text: the statement without its literals.
+        tail: the end of its original text, where a comment may name a parent trace.
+    """
+
+    trace: Trace
+    text: str
+    tail: str
+
+
 class Tracer:
-    """The notes of one node. It has no inbox: raft and state_machine note points, and sessions wait for answers.
+    """The notes of one node. Raft and state_machine note points, and sessions wait for answers.
 
     Args:
         now_us: the cluster's time in µs since 1970.
-        membership: returns the configuration in use.
 
     Invariant: `_notes` has at most `TRACES_KEPT` proposals, with at most one time for each node and point.
     """
 
-    def __init__(
-        self, node_id: NodeId, *, now_us: Callable[[], int], post: Post, membership: Callable[[], Membership]
-    ) -> None:
+    def __init__(self, node_id: NodeId, *, now_us: Callable[[], int], post: Post, raft: PublishedRaft) -> None:
         self._node_id = node_id
         self._now_us = now_us
         self._post = post
-        self._membership = membership
+        self._raft = raft
         self._notes: OrderedDict[ProposalId, dict[tuple[NodeId, int], int]] = OrderedDict()
         self._unsynced: deque[tuple[int, ProposalId]] = deque()
         """Traced proposals that are appended but not durable, with the numbers of their persists."""
         self._news = trio.Event()
+        self._exporter: Inbox[EndedTrace] | None = None
+        self._throttle = LogThrottle()
+
+    # --- exporting ---------------------------------------------------------------------------------------------------
+
+    def subscribe(self) -> Inbox[EndedTrace]:
+        """The inbox for the traces that end from now on."""
+        self._exporter = Inbox(TRACES_KEPT)
+        return self._exporter
+
+    def ended(self, trace: Trace, sql: str, text: str) -> None:
+        """A traced statement has ended. If the subscriber is too far behind, its trace is dropped."""
+        if self._exporter is None or self._exporter.offer(EndedTrace(trace, text, sql[-_COMMENT_CHARS:])):
+            return
+        if (left_out := self._throttle.due("dropped")) is not None:
+            log.warning("traces dropped", reason="the collector is too slow", **left_out)
 
     # --- called by raft and state_machine ----------------------------------------------------------------------------
 
@@ -119,5 +152,5 @@ class Tracer:
 
     def _have_not_applied(self, proposal: ProposalId) -> list[NodeId]:
         notes = self._notes.get(proposal, {})
-        members = self._membership().members
+        members = self._raft.membership.members
         return [peer for peer in members if peer != self._node_id and (peer, Point.APPLIED) not in notes]

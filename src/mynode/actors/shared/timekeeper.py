@@ -1,26 +1,25 @@
-"""timekeeper: exchanges clock readings with the other nodes, for the `ClusterClock`."""
+"""Exchanges clock readings with the other nodes, for the `ClusterClock`."""
 
 from __future__ import annotations
 
 from collections.abc import Awaitable, Callable
 from typing import Final
 
-from mynode.actors.plumbing.health import Health, Trouble
-from mynode.actors.plumbing.links import PeerLinks
 from mynode.actors.plumbing.ports import ClockReading, PeerMessage
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.shared.health import Health, Trouble
+from mynode.actors.shared.links import PeerLinks
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.ids import NodeId
-from mynode.raft.membership import Membership
 
 IDLE_INTERVAL_S: Final = 3
 """Two readings in a row can be lost before the last one expires (`cluster_clock.READING_EXPIRES_S`)."""
 
 
-class TimekeeperActor:
-    """Keeps a node's `ClusterClock`. It has no inbox, since it only notes the last readings of each peer.
+class Timekeeper:
+    """Keeps a node's `ClusterClock`. A reading counts at once, before the vote that may follow it in its frame.
 
     Args:
-        membership: returns the configuration in use.
         more: returns other messages for a peer, which go with each reading.
     """
 
@@ -29,24 +28,24 @@ class TimekeeperActor:
         clock: ClusterClock,
         *,
         links: PeerLinks,
-        membership: Callable[[], Membership],
+        raft: PublishedRaft,
         health: Health,
         more: Callable[[NodeId], tuple[PeerMessage, ...]],
     ) -> None:
         self._clock = clock
         self._links = links
-        self._membership = membership
+        self._raft = raft
         self._health = health
         self._more = more
 
-    async def run(self, sleep: Callable[[float], Awaitable[None]], is_idle: Callable[[], bool]) -> None:
+    async def run(self, sleep: Callable[[float], Awaitable[None]]) -> None:
         """Send this node's time to all members once a second, or less often when idle. `sleep` uses its clock."""
         while True:
             self._settle()
-            for peer in self._membership().members:
+            for peer in self._raft.membership.members:
                 self.tell(peer)
             # All nodes send at the same moments, so that an idle one wakes up once for all readings.
-            interval_s = IDLE_INTERVAL_S if is_idle() else 1
+            interval_s = IDLE_INTERVAL_S if self._raft.is_idle else 1
             await sleep(interval_s + 0.5 - (self._clock.now().timestamp() + 0.5) % interval_s)
 
     def tell(self, peer: NodeId) -> None:
@@ -63,7 +62,7 @@ class TimekeeperActor:
         self._settle()
 
     def _settle(self) -> None:
-        self._clock.settle(self._membership().voters)
+        self._clock.settle(self._raft.membership.voters)
         error_ms = self._clock.error_ms
         if error_ms:
             way = "ahead of" if error_ms > 0 else "behind"

@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.turns import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, LoopWatch, Seat, Turns
+from mynode.actors.shared.scheduler import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, LoopWatch, Scheduler, Seat
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
 from mynode.base.measures import Measures
@@ -27,7 +27,7 @@ class Machine:
         self.most = 0
         self.untidy = self.cached = 0
         self.is_busy = False
-        self.turns = Turns(LIMIT, self, lambda: self.is_busy, self.drop_caches)
+        self.turns = Scheduler(LIMIT, self, lambda: self.is_busy, self.drop_caches)
         self.ended: Counter[str] = Counter()
 
     def taken_bytes(self) -> int:
@@ -131,7 +131,7 @@ async def test_nobody_waits_for_ever(seed: int, autojump_clock: MockClock) -> No
 
 async def test_between_two_turns_others_run(autojump_clock: MockClock) -> None:
     """However many long statements there are, a task that is ready waits for one of them at most."""
-    turns, order = Turns(), []
+    turns, order = Scheduler(), []
 
     async def long(number: int) -> None:
         seat = Seat()
@@ -157,7 +157,7 @@ async def test_between_two_turns_others_run(autojump_clock: MockClock) -> None:
 
 
 async def test_statements_that_begin_take_turns_when_the_loop_is_busy(autojump_clock: MockClock) -> None:
-    turns, begun = Turns(), []
+    turns, begun = Scheduler(), []
 
     async def begin(number: int) -> None:
         seat = Seat()
@@ -178,7 +178,7 @@ async def test_statements_that_begin_take_turns_when_the_loop_is_busy(autojump_c
     turns.check_invariants()
 
 
-async def turn_times(turns: Turns, seconds: float) -> list[float]:
+async def turn_times(turns: Scheduler, seconds: float) -> list[float]:
     """When a statement got its turns."""
     seat, times = Seat(), []
     with trio.move_on_after(seconds):
@@ -192,7 +192,7 @@ async def turn_times(turns: Turns, seconds: float) -> list[float]:
 
 @pytest.mark.parametrize(("interval_s", "share"), [(0.0005, 0.36), (0.05, 1)])
 async def test_a_long_statement_rests_while_there_is_short_work(interval_s, share, autojump_clock: MockClock) -> None:
-    turns = Turns()
+    turns = Scheduler()
 
     async def work() -> None:
         while True:
@@ -208,7 +208,7 @@ async def test_a_long_statement_rests_while_there_is_short_work(interval_s, shar
 
 
 async def test_short_work_that_is_stuck_does_not_slow_a_long_statement(autojump_clock: MockClock) -> None:
-    turns = Turns()
+    turns = Scheduler()
     turns.note_short_work(0.1, is_unfinished=True)
     times = await turn_times(turns, 1)
     assert sum(time < 0.1 for time in times) * TURN_S < 0.05
@@ -224,7 +224,7 @@ async def test_a_long_statement_does_not_rest_while_memory_is_short(autojump_clo
 
 async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 5.0
-    monkeypatch.setattr("mynode.actors.plumbing.turns.perf_counter", lambda: now)
+    monkeypatch.setattr("mynode.actors.shared.scheduler.perf_counter", lambda: now)
     watch = LoopWatch(Measures())
     assert not watch.is_busy()
     now = 5.02

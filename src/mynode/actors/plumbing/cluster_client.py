@@ -1,0 +1,170 @@
+"""Asks the nodes of the cluster, through the actor cluster_requests. A request or its response can be lost."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Final
+
+import trio
+
+from mynode.actors.plumbing.cluster_messages import (
+    BackendList,
+    CancelBackend,
+    Compact,
+    Failed,
+    FindOldest,
+    ListBackends,
+    NotHere,
+    RequestBody,
+    Result,
+    SignalBackend,
+    Signalled,
+)
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.published import Published, PublishedRaft
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.protocol import (
+    AskNode,
+    FoundSilent,
+    RequestsMessage,
+)
+from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
+from mynode.base.ids import NodeId
+from mynode.base.limits import PEER_INBOX_MESSAGES
+from mynode.mvcc.cluster_version import cluster_version
+from mynode.raft.membership import Membership
+from mynode.relation.counter_records import (
+    CounterRequest,
+    WriteState,
+)
+from mynode.session.backends import node_of
+from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import LockQuestion
+
+ANSWER_PATIENCE_S: Final = 2.0
+"""After this time, a request or its response counts as lost."""
+_CANCEL_VALID_S: Final = 3
+"""Its sender waits `ANSWER_PATIENCE_S` longer, which is more than the nodes' cluster clocks differ."""
+_LIST_PATIENCE_S: Final = 1.0
+_ASK_AGAIN_S: Final = 0.02
+_NOT_HERE: Final = NotHere()
+
+
+def peers_for(pid: int | None, here: NodeId, membership: Membership) -> list[NodeId]:
+    """The other members; with a process id, only the one that may have its session."""
+    return [peer for peer in membership.members if peer != here and (pid is None or peer == node_of(pid))]
+
+
+class ClusterClient:
+    """It has no state of its own, so any task can use it. Each wait can be cancelled.
+
+    Args:
+        silent: as cluster_requests publishes it.
+        now_ms: returns the cluster's time.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        requests: Inbox[RequestsMessage],
+        access: StateAccess,
+        raft: PublishedRaft,
+        silent: Published[frozenset[NodeId]],
+        now_ms: Callable[[], int],
+    ) -> None:
+        self._node_id = node_id
+        self._requests = requests
+        self._access = access
+        self._raft = raft
+        self._silent = silent
+        self._now_ms = now_ms
+
+    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """See `SessionPort.cancel_elsewhere`. Anybody can ask for this, so it never fills the inbox."""
+        if self.peers_for(pid) and len(self._requests) < PEER_INBOX_MESSAGES:
+            await self.signal(SignalBackend(pid, terminates=False, secret=secret))
+
+    async def signal(self, signal: SignalBackend) -> bool:
+        """Whether the session was found. Once this returns, a cancel has been carried out or never will be."""
+        request: RequestBody = signal
+        if not signal.terminates and cluster_version(self._access.newest_view) >= 4:
+            request = CancelBackend(signal.pid, signal.secret, self._now_ms() + 1000 * _CANCEL_VALID_S)
+        answer = await self.ask(node_of(signal.pid), request, _CANCEL_VALID_S + ANSWER_PATIENCE_S)
+        return answer == Signalled(was_found=True)
+
+    def peers_for(self, pid: int | None) -> list[NodeId]:
+        """See `peers_for`."""
+        return peers_for(pid, self._node_id, self._raft.membership)
+
+    async def ask_all(self, request: FindOldest | Compact) -> dict[NodeId, Result]:
+        """The answers of this node and of all others; `NotHere` for those that are silent."""
+        answers: dict[NodeId, Result] = {}
+
+        async def ask(node: NodeId) -> None:
+            answers[node] = await self.ask(node, request)
+
+        async with trio.open_nursery() as nursery:
+            for node in (self._node_id, *self.peers_for(None)):
+                nursery.start_soon(ask, node)
+        return answers
+
+    async def list_backends(self, request: ListBackends) -> list[BackendRow]:
+        """The sessions of the nodes that answer in time. A list of all does not wait again for a node that is down."""
+        replies: dict[NodeId, Reply[Result]] = {peer: Reply() for peer in self.peers_for(request.pid)}
+        for peer, reply in replies.items():
+            self._requests.offer(AskNode(peer, request, reply))
+        try:
+            with trio.move_on_after(_LIST_PATIENCE_S if request.pid is None else ANSWER_PATIENCE_S):
+                for peer, reply in replies.items():
+                    if request.pid is not None or peer not in self._silent.value:
+                        await reply.arrived()
+        finally:
+            for reply in replies.values():
+                reply.abandoned = True
+        if late := frozenset(peer for peer, reply in replies.items() if not reply.is_answered) - self._silent.value:
+            self._requests.offer(FoundSilent(late))
+        results = [reply.take() for reply in replies.values() if reply.is_answered]
+        return [row for result in results if isinstance(result, BackendList) for row in result.rows]
+
+    async def ask_about_locks(self, question: LockQuestion) -> Result:
+        """Ask the leader once."""
+        leader = self._raft.leader_id
+        return _NOT_HERE if leader is None else await self.ask(leader, question)
+
+    async def ask_leader(self, request: CounterRequest | LockQuestion) -> Result:
+        """Ask until a leader answers. Only the last request counts, so an earlier one cannot take effect after it."""
+        deadline = trio.current_time() + OUTCOME_PATIENCE_S
+        was_sent = False
+        try:
+            while trio.current_time() < deadline:
+                result: Result = _NOT_HERE
+                if isinstance(request, LockQuestion):
+                    result = await self.ask_about_locks(request)
+                elif (leader := self._raft.leader_id) is not None:
+                    was_sent = True
+                    result = await self.ask(leader, request)
+                if isinstance(result, Failed):
+                    was_sent = False
+                    raise result.to_error()
+                if not isinstance(result, NotHere):
+                    return result
+                await trio.sleep(_ASK_AGAIN_S)
+                await self._access.open_fresh_view()  # This waits for a leader, and fails without a quorum.
+            subject = "the locks" if isinstance(request, LockQuestion) else "the sequence"
+            raise NoQuorumError(
+                f"no quorum: the leader did not answer for {subject} in time",
+                hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
+            )
+        except MyNodeError as error:
+            if was_sent and isinstance(request, WriteState) and request.state is not None:
+                raise OutcomeUnknownError(f"setval was not confirmed and may still be applied: {error}") from error
+            raise
+
+    async def ask(self, node: NodeId, request: RequestBody, patience_s: float = ANSWER_PATIENCE_S) -> Result:
+        """The result from this node or another; `NotHere` if it does not come in time."""
+        reply: Reply[Result] = Reply()
+        if self._requests.offer(AskNode(node, request, reply)):
+            with trio.move_on_after(OUTCOME_PATIENCE_S if node == self._node_id else patience_s):
+                return await reply.wait()
+        return _NOT_HERE

@@ -1,0 +1,75 @@
+"""Carries out what a function asks of the cluster in the middle of a statement (`base.pausing.wait_for`)."""
+
+from __future__ import annotations
+
+from collections.abc import Callable
+from typing import Any, Final
+
+import trio
+
+from mynode.actors.plumbing.cleaner import Cleaner
+from mynode.actors.plumbing.cluster_client import ClusterClient
+from mynode.actors.plumbing.cluster_messages import (
+    ListBackends,
+    SignalBackend,
+)
+from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
+from mynode.actors.shared.pace import Pacer
+from mynode.base.errors import LoadError
+from mynode.base.ids import Version
+from mynode.base.invariant import unreachable
+from mynode.base.pausing import NodeRequest
+from mynode.relation.counter_records import (
+    ReadState,
+    TakeNumbers,
+    WriteState,
+)
+from mynode.session.vacuum import Vacuum
+from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
+from mynode.sql.functions.sleeping import InThread, Sleep
+
+_THREADS: Final = 2
+"""For `InThread`. The disk has threads of its own, so statements cannot hold it up."""
+
+
+class Spread(NodeRequest):
+    """See `Pacer.spread`."""
+
+    version: Version
+
+
+class ClusterServices:
+    """For the tasks of sessions, in which the waiting happens. `new_cleaner` makes one for each VACUUM FULL."""
+
+    def __init__(self, client: ClusterClient, pacer: Pacer, new_cleaner: Callable[[], Cleaner]) -> None:
+        self._client = client
+        self._pacer = pacer
+        self._new_cleaner = new_cleaner
+        self._threads = trio.CapacityLimiter(_THREADS)
+        self.keep_pace = pacer.keep_pace
+        self.cancel_elsewhere = client.cancel_elsewhere
+
+    async def perform(self, request: NodeRequest) -> Any:
+        """Wait for the request's result. The wait can be cancelled at any time."""
+        match request:
+            case Sleep(seconds):
+                return await trio.sleep(seconds)
+            case InThread(work):
+                try:
+                    return await only_in_thread(work, self._threads)
+                except NoThreadError as error:
+                    raise LoadError(error.strerror or "", hint="Raise the node's limit for threads.") from error
+            case TakeNumbers() | ReadState() | WriteState() | ListLocks() | FindBlockers():
+                return await self._client.ask_leader(request)
+            case ListWaits():
+                waits = await self._client.ask_about_locks(request)
+                return waits if isinstance(waits, LockList) else None
+            case Vacuum():
+                return await self._new_cleaner().vacuum(request)
+            case Spread(version):
+                return await self._pacer.spread(version)
+            case ListBackends():
+                return await self._client.list_backends(request)
+            case SignalBackend():
+                return await self._client.signal(request)
+        return unreachable(f"nobody is responsible for {request}")

@@ -1,0 +1,83 @@
+"""The node as its sessions see it. Each method reads a published value, posts a message, or yields an effect."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+from dataclasses import dataclass
+from typing import override
+
+from mynode.actors.plumbing.cluster_client import peers_for
+from mynode.actors.plumbing.cluster_messages import ListBackends, SignalBackend
+from mynode.actors.plumbing.cluster_services import Spread
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.protocol import WakeUp
+from mynode.actors.shared.releases import PeerReleases
+from mynode.actors.shared.tracer import Tracer
+from mynode.base.ids import NodeId, Version
+from mynode.base.pausing import NodeRequest, wait_for
+from mynode.mvcc.view import ReadView
+from mynode.session.host import Host
+from mynode.session.tracing import Trace
+from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
+
+
+@dataclass(frozen=True, slots=True)
+class NodeHost(Host):
+    """`ClusterServices.perform` carries out its effects."""
+
+    node_id: NodeId
+    raft: PublishedRaft
+    newest: NewestView
+    releases: PeerReleases
+    tracer: Tracer
+    sweeper: Inbox[WakeUp]
+
+    @override
+    def is_leader(self) -> bool:
+        return self.raft.leads
+
+    @override
+    def newest_view(self) -> ReadView:
+        return self.newest.value
+
+    @override
+    def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
+        return self.releases.older_members(subjects)
+
+    @override
+    def sessions_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
+        return wait_for(ListBackends(pid)) if peers_for(pid, self.node_id, self.raft.membership) else ()
+
+    @override
+    def signal_elsewhere(self, pid: int, terminates: bool) -> bool:
+        answer: bool = wait_for(SignalBackend(pid, terminates))
+        return answer
+
+    @override
+    def locks(self, question: ListLocks | ListWaits) -> LockList | None:
+        answer: LockList | None = wait_for(question)
+        return answer
+
+    @override
+    def blockers(self, question: FindBlockers) -> Blockers:
+        answer: Blockers = wait_for(question)
+        return answer
+
+    @override
+    def vacuum(self, request: NodeRequest) -> None:
+        wait_for(request)
+
+    @override
+    def spread(self, version: Version) -> None:
+        wait_for(Spread(version))
+
+    @override
+    def left_temporary(self) -> None:
+        self.sweeper.offer(WakeUp())
+
+    @override
+    def traced(self, trace: Trace, sql: str, without_literals: str) -> None:
+        self.tracer.ended(trace, sql, without_literals)

@@ -1,0 +1,97 @@
+"""Knows which release each peer runs, and refuses the streams of those that are too old.
+
+After a restart, a node cannot tell whether a silent member is an old one. So this only decides when the cluster version
+is raised (`actors.jobs.upgrader`); everything else follows the replicated record.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Mapping
+
+import structlog
+import trio
+
+from mynode import __version__
+from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.base.errors import ProtocolViolationError
+from mynode.base.ids import NodeId
+from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
+from mynode.mvcc.cluster_version import cluster_version, is_empty, named_nodes
+from mynode.upgrade import isolation_levels
+from mynode.values.rules import differing
+
+log = structlog.get_logger(__name__)
+
+
+class PeerReleases:
+    """What the peers have announced when they opened their streams."""
+
+    def __init__(self, node_id: NodeId, raft: PublishedRaft, newest: NewestView) -> None:
+        self._raft = raft
+        self._newest = newest
+        self._formats: dict[NodeId, int] = {node_id: FORMAT}
+        """What each node has last announced."""
+        self._other_rules: dict[NodeId, frozenset[str]] = {node_id: frozenset()}
+        """The subjects (`values.rules`) of which each node has last announced another version than this node's."""
+        self._peer_changed = trio.Event()
+
+    def is_current(self, peer: NodeId) -> bool:
+        """Whether the peer has said that it reads `FORMAT`. Before it applies an entry, a node cannot know more."""
+        return self._formats.get(peer, 0) >= FORMAT
+
+    def admit(self, peer: NodeId, format_: int, rules: Mapping[str, str] | None) -> None:
+        """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
+        before, self._formats[peer] = self._formats.get(peer), format_
+        subjects = differing(tuple((rules or {}).items()))
+        if before not in (None, format_) or self._other_rules.get(peer, frozenset()) != subjects:
+            self._peer_changed.set()
+        self._other_rules[peer] = subjects
+        if (reason := self._refusal(peer)) is not None:
+            if before != format_:
+                log.error("peer is too old", peer=peer, reason=reason)
+            raise ProtocolViolationError(reason)
+
+    async def wait_for_change(self) -> None:
+        """Return once a peer has announced another release since the last call."""
+        await self._peer_changed.wait()
+        self._peer_changed = trio.Event()
+
+    def _refusal(self, peer: NodeId) -> str | None:
+        format_, view = self._formats.get(peer, FORMAT), self._newest.value
+        if format_ < PREVIOUS_FORMAT:
+            return (
+                f"node {peer} runs a release that is too old to work with MyNode {__version__}; "
+                "stop all nodes, upgrade them, and start them again"
+            )
+        if format_ < cluster_version(view) and not is_empty(view):
+            return f"node {peer} runs an older release than the cluster; install MyNode {__version__} on it"
+        return None
+
+    def older_members(self, subjects: Collection[str] = ()) -> list[NodeId]:
+        """The members that may run an older release, or have other versions of these subjects of `values.rules`.
+
+        A silent member counts only if it has ever run; without subjects, only if the data is of an older release.
+        """
+        membership, assumed = self._raft.membership, cluster_version(self._newest.value)
+        return [
+            member
+            for member in membership.members
+            if self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
+            or not self._other_rules.get(
+                member, frozenset(subjects if member in membership.incarnations else ())
+            ).isdisjoint(subjects)
+        ]
+
+    def warnings(self) -> list[str]:
+        """What the operator should know; see `NodeStatus.warnings`."""
+        view = self._newest.value
+        found = [reason for member in self._raft.membership.members if (reason := self._refusal(member))]
+        if cluster_version(view) < FORMAT and (older := self.older_members()):
+            found.append(f"the schema cannot be changed until these are upgraded and started: {named_nodes(older)}")
+        for member in self._raft.membership.members:
+            if subjects := self._other_rules.get(member):
+                found.append(f"node {member} has other rules for indexes than this one: {', '.join(sorted(subjects))}")
+        if isolation_levels.levels_were_off(view):
+            found.append(isolation_levels.WARNING)
+        return found

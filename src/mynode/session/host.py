@@ -1,0 +1,59 @@
+"""What sessions need from the node that hosts them, beyond the effects that their steps yield."""
+
+from __future__ import annotations
+
+from collections.abc import Collection, Sequence
+
+from mynode.base.ids import NodeId, Version
+from mynode.base.pausing import NodeRequest
+from mynode.mvcc.view import ReadView
+from mynode.session.tracing import Trace
+from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
+
+
+class Host:
+    """This class is the host of sessions without a node, as in tests. A node has `actors.plumbing.host.NodeHost`.
+
+    The methods that wait raise the errors of `base.pausing.wait_for`.
+    """
+
+    def is_leader(self) -> bool:
+        """Whether this node leads."""
+        return True
+
+    def newest_view(self) -> ReadView | None:
+        """The newest view of this node."""
+        return None
+
+    def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
+        """See `mvcc.cluster_version.OLDER_MEMBERS`."""
+        return ()
+
+    def sessions_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
+        """Wait for the rows of other nodes' sessions: all of them, or the one with this process id."""
+        return ()
+
+    def signal_elsewhere(self, pid: int, terminates: bool) -> bool:
+        """Like `Backends.signal`, for a session of another node. It waits."""
+        return False
+
+    def locks(self, question: ListLocks | ListWaits) -> LockList | None:
+        """Wait for the leader's list of locks."""
+        return LockList()
+
+    def blockers(self, question: FindBlockers) -> Blockers:
+        """Wait for the leader's list of the sessions that block another."""
+        return Blockers()
+
+    def vacuum(self, request: NodeRequest) -> None:
+        """Wait for the work of VACUUM FULL."""
+
+    def spread(self, version: Version) -> None:
+        """Wait until the other nodes have applied this version, except those that are silent or far behind."""
+
+    def left_temporary(self) -> None:
+        """A session no longer uses its temporary tables."""
+
+    def traced(self, trace: Trace, sql: str, without_literals: str) -> None:
+        """A traced statement has ended."""
