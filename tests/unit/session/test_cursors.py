@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from random import Random
 
 import pytest
 from hypothesis import given
@@ -164,3 +165,21 @@ def test_a_cursor_fetches_the_rest_at_once_when_it_has_too_many_rows_to_remember
     assert (numbers(session, "FETCH 2 c"), numbers(session, "SELECT currval('s')")) == ([1, 2], [2])
     assert (numbers(session, "FETCH c"), numbers(session, "SELECT currval('s')")) == ([3], [5])
     assert numbers(session, "FETCH ALL c") == [4, 5]
+
+
+@pytest.mark.parametrize("order", ["id", "-id DESC"])
+def test_a_locking_cursor_follows_concurrent_changes_across_batches(order) -> None:
+    random, database = Random(order), SessionDatabase()
+    reader, writer = database.session(), database.session()
+    writer.execute("CREATE TABLE t (id int PRIMARY KEY, n int)")
+    writer.execute("INSERT INTO t SELECT g, g % 5 FROM generate_series(1, 900) g")
+    reader.execute("BEGIN ISOLATION LEVEL READ COMMITTED")
+    reader.execute(f"DECLARE c CURSOR FOR SELECT id, n FROM t WHERE n > 0 ORDER BY {order} FOR UPDATE")
+    waiting = {key: key % 5 for key in range(1, 901) if key % 5}
+    while waiting:
+        for key in random.sample(list(waiting), min(len(waiting), random.choice((0, 0, 3)))):
+            waiting[key] = random.randrange(3)
+            writer.execute("UPDATE t SET n = $2 WHERE id = $1", key, waiting[key])
+        waiting, count = {key: n for key, n in waiting.items() if n}, random.choice((1, 7, 60, 270))
+        assert reader.execute(f"FETCH {count} c") == [(key, waiting.pop(key)) for key in list(waiting)[:count]]
+    assert reader.execute("FETCH c") == []
