@@ -8,7 +8,7 @@ from __future__ import annotations
 import sys
 from collections import defaultdict
 
-from mynode.sql.functions.late import BUILT_IN, MEMBERS
+from mynode.sql.functions.additions import BUILT_IN
 from mynode.sql.routines.built_ins import SIGNATURES, oid_of
 from tests.support.postgres_comparison import own_postgres
 
@@ -26,7 +26,7 @@ def main():
     with own_postgres() as server:
         if server is None:
             sys.exit("`postgres` is not installed")
-        for extension in {owner for owner, _ in MEMBERS.values()} - {BUILT_IN, None}:
+        for extension in ("citext", "hstore", "pg_trgm", "pgcrypto", "unaccent", "uuid-ossp"):
             server.execute(f'CREATE EXTENSION "{extension}"')
         for owner, name, types, names, defaults, variadic in server.execute(f"{_FUNCTIONS} UNION ALL {_OPERATORS}"):
             if all(map(oid_of, types)):

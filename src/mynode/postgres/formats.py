@@ -36,6 +36,7 @@ from mynode.values.types import (
     CHAR_BYTE,
     CIDR,
     DATE,
+    EXTENDED_TYPES,
     FLOAT,
     INET,
     INTEGERS,
@@ -43,7 +44,6 @@ from mynode.values.types import (
     JSON,
     JSONB,
     JSONPATH,
-    LATE_TYPES,
     LOOSE_TEXTS,
     MACADDR,
     NUMERIC,
@@ -69,13 +69,13 @@ from mynode.values.types import (
     SqlType,
     Value,
     has_rows,
-    is_late_type,
+    is_extended_type,
     python_types,
     range_within,
     type_of_oid,
     type_of_python,
 )
-lazy from mynode.values.late import api as late_types
+lazy from mynode.values.extended import api as extended_types
 
 Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid
@@ -220,8 +220,8 @@ def _binary(type_: SqlType) -> _Binary:
         entries = [((entry.domain or entry).oid, _encoder(entry)) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
         return _Binary(lambda value: encode(_record(value, type_)), partial(_record_text, type_))
-    if type_.element is None and is_late_type(type_):
-        return _Binary(*late_types.BINARY.get(type_, (text_of, _decode_text)))
+    if type_.element is None and is_extended_type(type_):
+        return _Binary(*extended_types.BINARY.get(type_, (text_of, _decode_text)))
     if type_.element is None:
         return _BINARY[type_]
     decode_element = _binary(type_.element.base).decode
@@ -381,5 +381,5 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     return lambda data: parse(_decode_text(data))
 
 
-_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *LATE_TYPES)
+_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *EXTENDED_TYPES)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""

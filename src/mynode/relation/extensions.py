@@ -71,7 +71,7 @@ class Collation(Frozen):
     Attributes:
         id: its oid.
         provider, locale: `c` for libc or `i` for ICU, and the locale as it was written. They are kept for dumps.
-        rules: how texts are compared; see `values.late.collations`.
+        rules: how texts are compared; see `values.extended.collations`.
         ctype: for libc, the locale that decides the case of letters, if it is another one.
     """
 

@@ -127,12 +127,12 @@ from mynode.values.types import (
     SqlType,
     Value,
     has_rows,
-    is_late_type,
+    is_extended_type,
     range_within,
     record_of,
     uncollated,
 )
-lazy from mynode.values.late import api as late_types
+lazy from mynode.values.extended import api as extended_types
 
 Converter: TypeAlias = Callable[..., Value]
 """Converts one value that is not NULL."""
@@ -388,7 +388,7 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
         cast = _between_arrays(source, target)
     if cast is None and (range_within(source) or range_within(target)):
         cast = _of_ranges(source, target)
-    if cast is None and (is_late_type(source) or is_late_type(target)):
+    if cast is None and (is_extended_type(source) or is_extended_type(target)):
         cast = _of_late_type(source, target)
     is_enum = Category.ENUM in ((source.element or source).category, (target.element or target).category)
     if cast is None and (is_enum or has_rows(source) or has_rows(target)):
@@ -408,7 +408,7 @@ def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
     """Like the text types, CITEXT can be cast to and from every type by its text form."""
     if source.collation or target.collation:
         return _with_collations(source, target)
-    if (convert := late_types.CONVERTERS.get((source, target))) is not None:
+    if (convert := extended_types.CONVERTERS.get((source, target))) is not None:
         return Cast(source, target, CastLevel.EXPLICIT, convert)
     if (source in SEARCH_NAMES and target in _OIDS) or (source in _OIDS and target in SEARCH_NAMES):
         level = CastLevel.ASSIGNMENT if target in INTEGERS else CastLevel.IMPLICIT
@@ -438,7 +438,7 @@ def _recollator(type_: SqlType, collation: Collating | None) -> Converter:
     """What gives the texts in a value of this type a collation, or takes it off."""
     if type_.collation is None:
         return _same
-    change = str if collation is None else late_types.collator(collation.rules)
+    change = str if collation is None else extended_types.collator(collation.rules)
     return change if type_.element is None else partial(change_elements, change=change)
 
 

@@ -85,7 +85,7 @@ from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
 from mynode.values.text import format_text
 from mynode.values.types import ObjectId, Value
-lazy from mynode.values.late import api as late_types
+lazy from mynode.values.extended import api as extended_types
 
 NUMERIC_CODE: Final = 1
 DATE_CODE: Final = 2
@@ -299,7 +299,7 @@ def unpack_value(code: int, data: bytes) -> Value:
         return Citext.of(data.decode())
     if code == COLLATED_CODE:
         rules, text = data.decode().split("\0")
-        return late_types.collator(rules)(text)
+        return extended_types.collator(rules)(text)
     if code == INET_CODE and data:
         return Inet.of(data[1:], data[0])
     try:

@@ -87,9 +87,9 @@ from mynode.values.types import (
     ObjectId,
     SqlType,
     Value,
-    is_late_type,
+    is_extended_type,
 )
-lazy from mynode.values.late import api as late_types
+lazy from mynode.values.extended import api as extended_types
 
 _INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
@@ -176,9 +176,9 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
                 raise InvalidTextRepresentationError(f'malformed {kind} literal: "{shortened(text)}"')
             return found
         if target.element is None and target.base.collation is not None:
-            return late_types.collator(target.base.collation.rules)(text)
-        if target.element is None and is_late_type(target):
-            return late_types.PARSERS[target](text)
+            return extended_types.collator(target.base.collation.rules)(text)
+        if target.element is None and is_extended_type(target):
+            return extended_types.PARSERS[target](text)
         if target is RECORD:
             raise FeatureNotSupportedError("input of anonymous composite types is not implemented")
         if target.fields:

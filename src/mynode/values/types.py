@@ -402,9 +402,9 @@ SEARCH_NAMES: Final = (REGCONFIG, REGDICTIONARY)
 """The types whose values are names of text search objects."""
 EXTENSION_TYPES: Final = {type_.name: type_ for type_ in (CITEXT, HSTORE)}
 """The types of the extensions with the same names. Their oids are fixed, but clients look them up."""
-LATE_TYPES: Final = (TSVECTOR, TSQUERY, *SEARCH_NAMES, *EXTENSION_TYPES.values())
-"""More types that columns can have. Their code is imported, and their casts and functions are made, on first use."""
-_LATE_OIDS: Final = frozenset(oid for type_ in LATE_TYPES for oid in (type_.oid, type_.array_oid))
+EXTENDED_TYPES: Final = (TSVECTOR, TSQUERY, *SEARCH_NAMES, *EXTENSION_TYPES.values())
+"""More types that columns can have. Their casts and functions are made on first use."""
+_EXTENDED_OIDS: Final = frozenset(oid for type_ in EXTENDED_TYPES for oid in (type_.oid, type_.array_oid))
 COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (JSON, JSONPATH))
 """The types for which `is_comparable` is true."""
 
@@ -439,9 +439,9 @@ def has_rows(type_: SqlType) -> bool:
     return bool((type_.element or type_).fields)
 
 
-def is_late_type(type_: SqlType) -> bool:
-    """Whether this is one of `LATE_TYPES` or is `keyed`, or is an array of such a type."""
-    return type_.oid in _LATE_OIDS or type_.is_keyed
+def is_extended_type(type_: SqlType) -> bool:
+    """Whether this is one of `EXTENDED_TYPES` or is `keyed`, or is an array of such a type."""
+    return type_.oid in _EXTENDED_OIDS or type_.is_keyed
 
 
 def extension_of(type_: SqlType) -> str | None:
@@ -456,7 +456,7 @@ def is_stored(type_: SqlType) -> bool:
     return (
         single.category in (Category.ENUM, Category.RANGE)
         or is_composite(single)
-        or is_late_type(single)
+        or is_extended_type(single)
         or (single.base in STORED_TYPES and type_ not in VECTORS)
     )
 
@@ -640,8 +640,8 @@ _ARRAYS: Final = {element: _array_of(element) for element in (*STORED_TYPES, *RE
 ARRAYS: Final = tuple(_ARRAYS.values())
 """The array types, without modifiers."""
 TEXT_ARRAY: Final = _ARRAYS[TEXT]
-_ARRAYS.update({element: _array_of(element) for element in LATE_TYPES})
-_BY_OID.update({type_.oid: type_ for type_ in (*LATE_TYPES, *_ARRAYS.values())})
+_ARRAYS.update({element: _array_of(element) for element in EXTENDED_TYPES})
+_BY_OID.update({type_.oid: type_ for type_ in (*EXTENDED_TYPES, *_ARRAYS.values())})
 
 
 _ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()

@@ -7,8 +7,8 @@ from itertools import product
 import pytest
 
 from mynode.values.citext import Citext
-from mynode.values.late import icu
-from mynode.values.late.collations import collator
+from mynode.values.extended import icu
+from mynode.values.extended.collations import collator
 
 RULES = ["", "d", *map("".join, product("123", ("", "c"), ("", "u"), ("", "n"), ("", "s"), ("", "d")))]
 TEXTS = ["", "Item 007-b", "Straße", "É" * 20_000, "a" * 20_000, *(f"a{chr(code)}B" for code in range(1, 400))]

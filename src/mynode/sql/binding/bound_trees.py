@@ -37,7 +37,7 @@ from mynode.relation.schema import Schema, Table, UserType, View
 from mynode.sql.binding.names import current_catalog, note_searched, type_in_table
 from mynode.sql.binding.notes import current_notes, taking_notes
 from mynode.sql.binding.session_context import as_stored
-from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.records import Record

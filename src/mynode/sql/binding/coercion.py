@@ -17,10 +17,10 @@ from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded, to_be_shown, unpadded
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.whole_types import collation_of, declared, returning, whole_type
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.bit_strings import from_integer
 from mynode.sql.functions.conversions import cast_function, is_same_value, reads_times, restricting_function
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.records import ROW, row_function
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, OuterValue, ParameterValue, is_fixed
 from mynode.sql.plan.result import NO_ORIGIN

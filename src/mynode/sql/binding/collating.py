@@ -8,8 +8,8 @@ from typing import Final
 
 from mynode.sql.binding.derivation import own_collation
 from mynode.sql.binding.whole_types import deep, whole_type
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.late import current_additions
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn
 from mynode.values.types import JSONB, TEXT, UNKNOWN, SqlType, is_collatable
 lazy from mynode.sql.collations import api as collations

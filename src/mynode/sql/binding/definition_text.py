@@ -37,8 +37,8 @@ from mynode.sql.binding.names import (
 )
 from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.whole_types import whole_type
+from mynode.sql.functions.additions import owners, schema_prefix
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.late import owners, schema_prefix
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast

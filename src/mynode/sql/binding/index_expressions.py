@@ -20,8 +20,8 @@ from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.whole_types import whole_type
+from mynode.sql.functions.additions import using
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.late import using
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType, collated

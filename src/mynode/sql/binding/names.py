@@ -45,8 +45,8 @@ from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, U
 from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
+from mynode.sql.functions.additions import current_additions, schema_prefix, use_additions
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.late import current_additions, schema_prefix, use_additions
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import quoted

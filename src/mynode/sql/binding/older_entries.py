@@ -25,7 +25,7 @@ from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, rewrite, walk
 from mynode.values import rules
 from mynode.values.doubts import Doubt
-from mynode.values.late.collations import collator
+from mynode.values.extended.collations import collator
 from mynode.values.types import FIXED_COLLATIONS, TEXT, VARCHAR, Collating, keyed
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines

@@ -30,9 +30,9 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.session_context import pinned
 from mynode.sql.binding.whole_types import deep, whole_type, with_elements_of
 from mynode.sql.functions import shown
+from mynode.sql.functions.additions import current_additions, installed
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
-from mynode.sql.functions.late import current_additions, installed
 from mynode.sql.functions.registry import Search, resolve_function, resolve_operator
 from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast

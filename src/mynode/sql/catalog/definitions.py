@@ -28,8 +28,8 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.catalog.index_methods import CLASSES, inverted_classes
 from mynode.sql.catalog.objects import Constraint, Relation, key_columns
+from mynode.sql.functions.additions import schema_prefix
 from mynode.sql.functions.formatting import quote_literal
-from mynode.sql.functions.late import schema_prefix
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse_stored_expression

@@ -55,12 +55,12 @@ CLASSES: Final = (
     OperatorClass(10064, "array_ops", "gin", ANY_ARRAY, "elements"),
     OperatorClass(10090, "jsonb_ops", "gin", JSONB, "documents"),
     OperatorClass(10091, "jsonb_path_ops", "gin", JSONB, "paths", is_default=False),
-    OperatorClass(10073, "tsvector_ops", "gin", TSVECTOR, "text_search.terms"),
-    OperatorClass(10072, "tsvector_ops", "gist", TSVECTOR, "text_search.terms"),
-    OperatorClass(16320, "gin_trgm_ops", "gin", TEXT, "extensions.trigram_terms", False, "pg_trgm"),
-    OperatorClass(16321, "gist_trgm_ops", "gist", TEXT, "extensions.trigram_terms", False, "pg_trgm"),
-    OperatorClass(16322, "gin_hstore_ops", "gin", HSTORE, "extensions.hstore", extension="hstore"),
-    OperatorClass(16323, "gist_hstore_ops", "gist", HSTORE, "extensions.hstore", extension="hstore"),
+    OperatorClass(10073, "tsvector_ops", "gin", TSVECTOR, "search"),
+    OperatorClass(10072, "tsvector_ops", "gist", TSVECTOR, "search"),
+    OperatorClass(16320, "gin_trgm_ops", "gin", TEXT, "trigrams", False, "pg_trgm"),
+    OperatorClass(16321, "gist_trgm_ops", "gist", TEXT, "trigrams", False, "pg_trgm"),
+    OperatorClass(16322, "gin_hstore_ops", "gin", HSTORE, "hstore", extension="hstore"),
+    OperatorClass(16323, "gist_hstore_ops", "gist", HSTORE, "hstore", extension="hstore"),
 )
 
 

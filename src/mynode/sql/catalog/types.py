@@ -8,7 +8,7 @@ from functools import cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
-from mynode.sql.functions.late import schema_prefix
+from mynode.sql.functions.additions import schema_prefix
 from mynode.values.types import (
     ANY_ARRAY,
     BPCHAR,

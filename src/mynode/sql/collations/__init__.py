@@ -1,4 +1,4 @@
-"""Collations other than the default of a database without a locale. A node imports this package on first use.
+"""Collations other than the default of a database without a locale.
 
 A collation is a part of an expression's whole type (`binding.derivation`), and only the binder knows it. It chooses
 the functions and the sort keys, so the optimizer and the executor need not:

@@ -18,8 +18,8 @@ from mynode.sql.collations import letters, orders
 from mynode.sql.collations.keys import agreed, as_char, is_text, keyed_type, plain, settled, with_keys
 from mynode.sql.collations.objects import current, named, shown_name, with_oid
 from mynode.sql.collations.orders import decided
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast

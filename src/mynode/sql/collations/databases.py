@@ -8,7 +8,7 @@ from typing import Final
 from mynode.base.sql_errors import InvalidObjectDefinitionError, InvalidParameterValueError, WrongObjectTypeError
 from mynode.relation.schema import Locale
 from mynode.sql.collations.locales import ICU, LIBC, is_known, rules_of
-from mynode.values.late.collations import collator
+from mynode.values.extended.collations import collator
 
 _HINT: Final = "Write it like 'en_US.UTF-8' for libc, or like 'en-US' for ICU."
 

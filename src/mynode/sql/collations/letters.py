@@ -24,7 +24,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.like_escape import like_escape
 from mynode.sql.functions.patterns import like
 from mynode.sql.functions.strings import capitalize
-from mynode.values.late import icu
+from mynode.values.extended import icu
 from mynode.values.portions import change, joined, lower, upper
 from mynode.values.types import TEXT, Collating
 

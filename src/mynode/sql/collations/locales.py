@@ -1,4 +1,4 @@
-"""Reads the name of a locale, and finds the rules that it stands for (`values.late.collations`)."""
+"""Reads the name of a locale, and finds the rules that it stands for (`values.extended.collations`)."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ import re
 from functools import cache
 from typing import Final
 
-from mynode.values.late import icu
+from mynode.values.extended import icu
 
 LIBC: Final = "c"
 ICU: Final = "i"

@@ -11,10 +11,10 @@ from mynode.relation.extensions import Additions, Collation
 from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.sql.binding.derivation import implicit
 from mynode.sql.collations.locales import ICU, LIBC, rules_of
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.late import current_additions
 from mynode.sql.syntax import ast
-from mynode.values.late import icu
+from mynode.values.extended import icu
 from mynode.values.types import (
     DEFAULT_COLLATION,
     FIXED_COLLATIONS,

@@ -23,7 +23,7 @@ from mynode.sql.plan.expressions import AggregateCall, Call, Expression
 from mynode.values.arrays import change_elements
 from mynode.values.compare import order_key_for
 from mynode.values.documents import Jsonb
-from mynode.values.late.collations import Collator, collator
+from mynode.values.extended.collations import Collator, collator
 from mynode.values.padding import Convert
 from mynode.values.records import Record
 from mynode.values.types import (

@@ -19,7 +19,7 @@ from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.execution.compiler import Compiler, RowsFunction
-from mynode.sql.functions.late import using
+from mynode.sql.functions.additions import using
 from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
 from mynode.sql.plan.implication import all_imply
 from mynode.values.rules import Rules

@@ -1,8 +1,7 @@
-"""Extensions, and the statements that define text search objects. A node imports this package on first use.
+"""Extensions, and the statements that define text search objects.
 
 The code of every extension is built in. CREATE EXTENSION only stores that the database has it (`relation.extensions`);
-from then on, the binder finds its type and its functions (`functions.late`). Each extension has one module here, which
-is imported when one of its functions is first called.
+from then on, the binder finds its type and its functions (`functions.additions`). Each has one module here.
 
     CREATE …, ALTER …    syntax ─► statements, search_objects
     DROP …               the same ─► dependents

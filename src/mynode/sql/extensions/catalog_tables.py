@@ -18,8 +18,8 @@ from mynode.sql.catalog.relation_tables import NAMESPACE_OID, TYPE_OID
 from mynode.sql.catalog.types import type_rows
 from mynode.sql.collations.objects import all_collations
 from mynode.sql.extensions.available import AVAILABLE, PLPGSQL, extensions_of
+from mynode.sql.functions.additions import members
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import members
 from mynode.sql.syntax.keywords import string_literal
 from mynode.sql.text_search.dictionaries import TEMPLATES
 from mynode.sql.text_search.objects import BUILT_IN, PARSER_OID, UNACCENT_OID, configurations, dictionaries

@@ -17,7 +17,7 @@ from mynode.sql.collations.locales import ICU, LIBC, is_known, rules_of
 from mynode.sql.collations.objects import find_collation
 from mynode.sql.extensions.syntax import Option
 from mynode.sql.syntax import ast
-from mynode.values.late.collations import collator
+from mynode.values.extended.collations import collator
 from mynode.values.text import parse_text
 from mynode.values.types import BOOLEAN
 

@@ -1,4 +1,4 @@
-"""The extension hstore: its functions, operators and operator class. For its values, see `values.late.hstore`."""
+"""The extension hstore: its functions, operators and operator class. For its values, see `values.extended.hstore`."""
 
 from __future__ import annotations
 
@@ -16,8 +16,8 @@ from mynode.sql.functions.series import returning
 from mynode.sql.inverted.terms import Column, Terms
 from mynode.values.arrays import change_elements, dimensions, elements
 from mynode.values.documents import Json, Jsonb
+from mynode.values.extended.hstore import as_json, of_array, of_pairs, parse, written
 from mynode.values.json_texts import quoted
-from mynode.values.late.hstore import as_json, of_array, of_pairs, parse, written
 from mynode.values.records import Record
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import BOOLEAN, HSTORE, JSON, JSONB, RECORD, TEXT, TEXT_ARRAY, SqlType, Value

@@ -374,7 +374,7 @@ _KEPT: Final = 1_024
 
 @lru_cache(_KEPT)
 def functions_for(single: SqlType) -> Sequence[Function]:
-    """The operators and functions for a type of row values, an enumerated or a late type, and for arrays of it."""
+    """The operators and functions for a type of row values, an enumerated or an extended type, and for arrays of it."""
     array = array_of(single) or single
     comparisons = as_in_python if is_folded(single) else _comparisons
     own = _of_enum(single, array) if single.labels else comparisons(single) if is_comparable(single) else ()

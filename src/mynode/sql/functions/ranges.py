@@ -1,4 +1,4 @@
-"""The operators, functions and aggregates of range types. The registry imports this module on first use.
+"""The operators, functions and aggregates of range types.
 
 Most take ranges and multiranges alike: both have `parts` and a `span`.
 """

@@ -33,7 +33,26 @@ from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import AmbiguousFunctionError, SqlError, UndefinedFunctionError
 from mynode.relation.names import SearchPath
-from mynode.sql.functions import ranges
+from mynode.sql.functions import (
+    advisory_locks,
+    date_reading,
+    date_templates,
+    hashes,
+    identifiers,
+    interval_templates,
+    introspection,
+    json_path_changes,
+    json_queries,
+    like_escape,
+    mathematics,
+    number_reading,
+    number_templates,
+    ranges,
+    recoding,
+    regular_expressions,
+    trigonometry,
+)
+from mynode.sql.functions.additions import BUILT_IN, added_functions, installed, is_added, owners
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
 from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
@@ -56,7 +75,6 @@ from mynode.sql.functions.json_reading import JSON_READING
 from mynode.sql.functions.json_records import JSON_RECORDS, populating
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
 from mynode.sql.functions.large_objects import LARGE_OBJECTS
-from mynode.sql.functions.late import BUILT_IN, installed, is_late, late_functions, members, names_of, owners
 from mynode.sql.functions.numeric import NUMERICS
 from mynode.sql.functions.object_names import OBJECT_NAMES
 from mynode.sql.functions.operator_names import operators_by_name
@@ -96,7 +114,7 @@ from mynode.values.types import (
     array_of,
     has_rows,
     is_comparable,
-    is_late_type,
+    is_extended_type,
     is_later_name,
     range_within,
 )
@@ -109,7 +127,7 @@ def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
     return dict(by_name)
 
 
-_LOADED: Final = (
+_BUILT_IN_FUNCTIONS: Final = (
     *operators_by_name((*ARITHMETIC, *NUMERICS, *COMPARISONS, *STRINGS, *JSON_CHANGES)),
     *ARITHMETIC,
     *NUMERICS,
@@ -141,9 +159,25 @@ _LOADED: Final = (
     *ARRAY_FUNCTIONS,
     *OBJECT_NAMES,
     *SYSTEM,
+    *advisory_locks.FUNCTIONS,
+    *date_reading.FUNCTIONS,
+    *date_templates.FUNCTIONS,
+    *hashes.FUNCTIONS,
+    *identifiers.FUNCTIONS,
+    *interval_templates.FUNCTIONS,
+    *introspection.FUNCTIONS,
+    *json_path_changes.FUNCTIONS,
+    *json_queries.FUNCTIONS,
+    *like_escape.FUNCTIONS,
+    *mathematics.FUNCTIONS,
+    *number_reading.FUNCTIONS,
+    *number_templates.FUNCTIONS,
+    *recoding.FUNCTIONS,
+    *regular_expressions.FUNCTIONS,
+    *trigonometry.FUNCTIONS,
 )
-_OPERATORS: Final = _by_name(function for function in _LOADED if function.is_operator)
-_FUNCTIONS: Final = _by_name(function for function in _LOADED if not function.is_operator)
+_OPERATORS: Final = _by_name(function for function in _BUILT_IN_FUNCTIONS if function.is_operator)
+_FUNCTIONS: Final = _by_name(function for function in _BUILT_IN_FUNCTIONS if not function.is_operator)
 _FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result is TEXT)  # Dumps turn it into btrim.
 
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
@@ -177,7 +211,7 @@ _EVERYWHERE: Final = Search()
 
 def all_functions() -> Sequence[Function]:
     """The built-in functions and operators, without those of full-text search."""
-    return (*_LOADED, *members(BUILT_IN))
+    return _BUILT_IN_FUNCTIONS
 
 
 def resolve_operator(symbol: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
@@ -227,7 +261,7 @@ def undefined_function(name: str, types: Sequence[SqlType], position: int) -> Un
 
 def is_function(name: str, schema: str | None = None) -> bool:
     """Whether a call can mean a function that is built in, or that belongs to an installed extension."""
-    return (schema is None and (name in _FUNCTIONS or name in RANGE_NAMES)) or is_late(name, schema)
+    return (schema is None and (name in _FUNCTIONS or name in RANGE_NAMES)) or is_added(name, schema)
 
 
 def is_aggregate(name: str) -> bool:
@@ -244,7 +278,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
     candidates = [aggregate for aggregate in AGGREGATES if aggregate.name == name]
     fitting = [aggregate for aggregate in candidates if aggregate.parameter is None or _takes(aggregate, arguments)]
     given = arguments[0] if arguments else None
-    if name == "array_agg" and given is not None and (given.fields or given.labels or is_late_type(given)):
+    if name == "array_agg" and given is not None and (given.fields or given.labels or is_extended_type(given)):
         return array_agg_of(given)
     if given is not None and (single := range_within(given)) is not None and len(arguments) == 1:
         if name in _RANGE_AGGREGATES and given.element is None:
@@ -287,8 +321,8 @@ def _operators_for(
         return comparisons_of_enum(symbol, enum)
     candidates = _candidates(_OPERATORS.get(symbol, ()), symbol, types)
     chosen = _operators_among(candidates, types, untyped_parameter)
-    if _may_be_late(chosen, types) or (symbol == "@@" and JSONB not in types):
-        return _operators_among(_with_late(candidates, symbol, types, extensions), types, untyped_parameter)
+    if _may_be_added(chosen, types) or (symbol == "@@" and JSONB not in types):
+        return _operators_among(_with_added(candidates, symbol, types, extensions), types, untyped_parameter)
     return chosen
 
 
@@ -319,25 +353,25 @@ def _functions_for(
         earlier = choose(earlier, plain, untyped_parameter) if len(earlier) < len(chosen) else earlier
         if len({each.implementation for each in earlier}) == 1 and len({each.result for each in earlier}) == 1:
             chosen = earlier[-1:]
-    if _may_be_late(chosen, types):
-        return _choose_or_narrow(_with_late(candidates, name, types, extensions), plain, untyped_parameter)
+    if _may_be_added(chosen, types):
+        return _choose_or_narrow(_with_added(candidates, name, types, extensions), plain, untyped_parameter)
     return chosen
 
 
-def _may_be_late(chosen: Sequence[Function], types: Sequence[SqlType]) -> bool:
-    return len(chosen) != 1 or any(map(is_late_type, types))
+def _may_be_added(chosen: Sequence[Function], types: Sequence[SqlType]) -> bool:
+    return len(chosen) != 1 or any(map(is_extended_type, types))
 
 
-def _with_late(
+def _with_added(
     known: Sequence[Function], name: str, types: Sequence[SqlType], extensions: Sequence[str]
 ) -> Sequence[Function]:
-    """The candidates, and those of `late`. One that takes and returns any row is made for the row type at hand."""
-    late = [
+    """The candidates, and those of `additions`. One that takes and returns any row is made for the row type at hand."""
+    added = [
         _for_rows(each, types[0]) if each.result is RECORD and not each.columns and types and types[0].fields else each
-        for each in late_functions(name, (None, *extensions))
+        for each in added_functions(name, (None, *extensions))
     ]
-    made = {each.parameters for each in late}
-    return (*(each for each in known if each.parameters not in made), *late)
+    made = {each.parameters for each in added}
+    return (*(each for each in known if each.parameters not in made), *added)
 
 
 def _for_rows(function: Function, row: SqlType) -> Function:
@@ -346,12 +380,11 @@ def _for_rows(function: Function, row: SqlType) -> Function:
 
 
 def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) -> Sequence[Function]:
-    """The functions with this name, including those that are made for each row, enumerated, range or late type."""
-    known = (*known, *late_functions(name, (BUILT_IN,)))
+    """The functions with this name, including those that are made for each row, enumerated, range or extended type."""
     named = (RANGE_NAMES[name],) if name in RANGE_NAMES else types
     if (of_ranges := next(filter(None, map(range_within, named)), None)) is not None:
         known = (*known, *ranges.functions_of(of_ranges).get(name, ()))
-    own = (type_ for type_ in types if has_rows(type_) or has_labels(type_) or is_late_type(type_))
+    own = (type_ for type_ in types if has_rows(type_) or has_labels(type_) or is_extended_type(type_))
     single = next((type_.element or type_ for type_ in own), None)
     if single is None:
         return known
@@ -454,5 +487,5 @@ def _hint(name: str) -> str:
     elsewhere = other_databases.hint_for_function(name)
     if elsewhere is not None:
         return elsewhere
-    near = difflib.get_close_matches(name, [*_FUNCTIONS, *names_of(BUILT_IN), *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)
+    near = difflib.get_close_matches(name, [*_FUNCTIONS, *_AGGREGATE_NAMES, *WINDOW_FUNCTIONS], 1)
     return f"Perhaps you meant the function {near[0]}." if near else "There is no function of this name."

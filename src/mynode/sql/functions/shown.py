@@ -19,9 +19,9 @@ from functools import lru_cache
 from itertools import chain, repeat
 from typing import Any, Final
 
+from mynode.sql.functions.additions import added_functions
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
-from mynode.sql.functions.late import late_functions
 from mynode.values.padding import Convert, for_parts
 from mynode.values.text import in_texts
 from mynode.values.types import HSTORE, OID, SqlType, Value
@@ -32,7 +32,7 @@ _TO_TEXTS: Final = ("array_to_string", "concat", "concat_ws", "format", "hstore"
 
 def _in_json(single: SqlType) -> Convert | None:
     if single.base is HSTORE:
-        return late_functions("hstore_to_json", (HSTORE.name,))[0].implementation
+        return added_functions("hstore_to_json", (HSTORE.name,))[0].implementation
     return _in_older_json(single) or in_texts(single)
 
 

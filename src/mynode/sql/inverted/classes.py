@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable
-from importlib import import_module
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
@@ -16,6 +15,8 @@ from mynode.sql.inverted.terms import Column, Terms, encoded
 from mynode.values.arrays import elements
 from mynode.values.key_codec import encode_value
 from mynode.values.types import Row, Value
+lazy from mynode.sql.extensions import hstore, trigram_terms
+lazy from mynode.sql.text_search import terms as text_search_terms
 
 _EMPTY: Final = b""
 """The term of an empty array, which every array contains."""
@@ -61,12 +62,13 @@ _HERE: Final = {"elements": _ELEMENTS, "documents": DOCUMENTS, "paths": PATHS}
 def classes_of(table: Table, index: Index) -> list[Terms]:
     """The code for each column of an inverted index."""
     found = inverted_classes(index.method, column_types(table, index), index.classes)
-    return [_WHOLE_VALUES if each is None else _HERE.get(each.terms) or _imported(each.terms) for each in found]
+    return [
+        _WHOLE_VALUES if each is None else _HERE.get(each.terms) or _of_other_packages()[each.terms] for each in found
+    ]
 
 
-def _imported(module: str) -> Terms:
-    terms: Terms = import_module(f"mynode.sql.{module}").TERMS
-    return terms
+def _of_other_packages() -> dict[str, Terms]:
+    return {"search": text_search_terms.TERMS, "trigrams": trigram_terms.TERMS, "hstore": hstore.TERMS}
 
 
 def term_finder(table: Table, index: Index) -> Callable[[Row], Collection[bytes]]:

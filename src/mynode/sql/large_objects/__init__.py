@@ -1,4 +1,4 @@
-"""Large objects: byte strings that are read and written in pieces. A node imports this package on first use.
+"""Large objects: byte strings that are read and written in pieces.
 
 They are rows of three tables of the database, which are created with its first large object and which only this package
 uses (`Catalog.internal_tables`). So transactions, locks, replication and backups treat them like any other rows.

@@ -1,4 +1,4 @@
-"""Materialized views. A node imports this package on first use.
+"""Materialized views.
 
 A materialized view is a table with a query (`Table.query`). So it is read, indexed, analyzed and backed up like any
 table, and `TableNames.find` keeps away the statements that would change it.

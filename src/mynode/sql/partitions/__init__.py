@@ -1,4 +1,4 @@
-"""Declarative partitions. The engine reaches this package through `api`, and imports it on first use.
+"""Declarative partitions. The engine reaches this package through `api`.
 
 A partition is an ordinary table whose record names its parent and its bound. It has its own rows, indexes, constraints
 and triggers, so storage, locks, backups and the state machine know nothing of partitions. A partitioned table is an

@@ -21,11 +21,11 @@ from mynode.values.arrays import elements
 from mynode.values.citext import Citext
 from mynode.values.datetimes import microseconds_of, since_midnight
 from mynode.values.documents import Jsonb
+from mynode.values.extended import hstore
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, extreme
 from mynode.values.intervals import Interval
 from mynode.values.key_codec import encode_value
-from mynode.values.late import hstore
 from mynode.values.lookup3 import hash_bytes, hash_integer
 from mynode.values.ranges import Multirange, Range
 from mynode.values.reals import exact

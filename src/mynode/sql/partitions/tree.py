@@ -32,8 +32,8 @@ from mynode.sql.binding.bound_trees import loaded, without_names, written_text
 from mynode.sql.binding.collating import has_collations
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.binding.names import TableNames
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import current_additions
 from mynode.sql.partitions.hashing import has_new_hash, hash_of_key
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.syntax import ast

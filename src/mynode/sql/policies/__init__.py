@@ -1,4 +1,4 @@
-"""Row-level security. A node imports this package on first use.
+"""Row-level security.
 
 Policies become parts of the plan, so whatever runs a plan obeys them. In a database with row-level security, a cached
 plan therefore belongs to one `relation.roles.viewer`.

@@ -19,7 +19,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.names import INTERNAL, full_path, is_temporary, real_schema
 from mynode.relation.routines import Parameter, Routine
 from mynode.relation.schema import NO_ID
-from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.routines.data_types import PSEUDO_TYPES
 from mynode.values.types import ANY, CHAR_BYTE, VOID, type_from_text
 

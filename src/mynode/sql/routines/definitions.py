@@ -34,7 +34,7 @@ from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.privileges import Needs, current_role, denied, has_privilege, is_member, role_named
 from mynode.sql.ddl.dependents import finish
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.functions.late import BUILT_IN
+from mynode.sql.functions.additions import BUILT_IN
 from mynode.sql.functions.registry import is_function, resolve_function
 from mynode.sql.routines import aggregates, settings, syntax
 from mynode.sql.routines.bound_bodies import defined_body, sql_in

@@ -43,7 +43,7 @@ from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.privileges import current_role, reads_all
 from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.functions.late import names_of
+from mynode.sql.functions.additions import members
 from mynode.sql.routines.data_types import TRIGGER
 from mynode.sql.routines.settings import WITHOUT_SESSION
 from mynode.sql.syntax import ast
@@ -186,7 +186,7 @@ def _words(*texts: str | None) -> set[str]:
 def _is_needed(added: Added, words: set[str]) -> bool:
     if not isinstance(added, Extension):
         return _words(added.name) <= words
-    return any(_words(name) <= words for name in names_of(added.name))  # An operator has no words.
+    return any(_words(each.name) <= words for each in members(added.name))  # An operator has no words.
 
 
 def _anonymous[Owned: (Routine, UserType, Collation, Configuration, Dictionary, Extension)](original: Owned) -> Owned:

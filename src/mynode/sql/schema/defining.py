@@ -34,7 +34,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import as_stored, without_search_path
 from mynode.sql.binding.stored_expressions import bind_default
 from mynode.sql.catalog.objects import objects_of
-from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.plan.expressions import AggregateCall, Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.references import relation_argument

@@ -14,7 +14,7 @@ from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Tab
 from mynode.sql.binding.index_expressions import column_names
 from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
-from mynode.sql.functions.late import current_additions
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import copied_expression, for_table
 from mynode.sql.syntax import ast

@@ -15,8 +15,8 @@ from mynode.sql.text_search.dictionaries import Lexize, first_lexeme
 from mynode.sql.text_search.parser import LONGEST_PLAIN, Kind, pieces, plain_tokens, plain_words, tokens
 from mynode.values import json_texts
 from mynode.values.documents import Json
-from mynode.values.late import tsvector
-from mynode.values.late.tsvector import MAX_BYTES, MAX_LEXEME_BYTES, MAX_POSITION
+from mynode.values.extended import tsvector
+from mynode.values.extended.tsvector import MAX_BYTES, MAX_LEXEME_BYTES, MAX_POSITION
 
 _KEPT_CONFIGURATIONS: Final = 64
 _KEPT_LEXEMES: Final = 30_000

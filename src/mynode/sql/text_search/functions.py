@@ -1,4 +1,4 @@
-"""The functions and operators of full-text search. `functions.late` has their names."""
+"""The functions and operators of full-text search. `functions.additions` has their names."""
 
 from __future__ import annotations
 
@@ -15,8 +15,8 @@ from mynode.sql.text_search import documents, headlines, inspection, queries, ra
 from mynode.sql.text_search.dictionaries import lexizer
 from mynode.sql.text_search.matching import matches
 from mynode.sql.text_search.objects import configuration, default_configuration, dictionary, name_of
-from mynode.values.late.tsquery import AND, OR, PHRASE
-from mynode.values.late.tsvector import Vector, written
+from mynode.values.extended.tsquery import AND, OR, PHRASE
+from mynode.values.extended.tsvector import Vector, written
 from mynode.values.types import (
     BOOLEAN,
     CHAR_BYTE,

@@ -23,8 +23,8 @@ from mynode.sql.text_search.parser import Kind
 from mynode.sql.text_search.queries import parsed
 from mynode.values import json_texts
 from mynode.values.documents import Json, Jsonb
-from mynode.values.late.tsquery import Query, Word, words
-from mynode.values.late.tsvector import MAX_POSITION
+from mynode.values.extended.tsquery import Query, Word, words
+from mynode.values.extended.tsvector import MAX_POSITION
 from mynode.values.portions import joined
 from mynode.values.text import parse_text, shortened
 from mynode.values.types import INTEGER

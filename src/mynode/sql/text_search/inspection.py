@@ -13,7 +13,7 @@ from mynode.sql.text_search.nested import run_nested
 from mynode.sql.text_search.objects import PARSER_OID, name_of
 from mynode.sql.text_search.parser import DESCRIPTIONS, Kind, tokens
 from mynode.sql.text_search.queries import rewritten
-from mynode.values.late.tsvector import WEIGHT_SHIFT, WEIGHTS, Vector
+from mynode.values.extended.tsvector import WEIGHT_SHIFT, WEIGHTS, Vector
 from mynode.values.types import TSQUERY, TSVECTOR, Row, SqlType
 
 

@@ -15,8 +15,8 @@ from typing import Final, TypeAlias
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.sql.text_search.queries import parsed
-from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Query, Word
-from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, Vector, occurrences_in
+from mynode.values.extended.tsquery import AND, NOT, OR, PHRASE, Query, Word
+from mynode.values.extended.tsvector import MAX_POSITION, WEIGHT_SHIFT, Vector, occurrences_in
 
 Positions: TypeAlias = Callable[[Word], Collection[int] | None]
 """Where a document has a word; None if it has the word without positions, so that no phrase with it can match."""

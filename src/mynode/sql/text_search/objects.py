@@ -14,9 +14,9 @@ from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
 from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
 from mynode.relation.names import full_path
 from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.late import current_additions
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.plan.expressions import Call, Constant
 from mynode.sql.syntax.keywords import quoted

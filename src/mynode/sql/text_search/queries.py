@@ -12,9 +12,9 @@ from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.text_cache import text_cache
 from mynode.relation.extensions import Configuration
 from mynode.sql.text_search.documents import lexemes_of
-from mynode.values.late import tsquery
-from mynode.values.late.tsquery import AND, NOT, OR, PHRASE, Operation, Part, Query, Word, words, written
-from mynode.values.late.tsvector import check_length, checked
+from mynode.values.extended import tsquery
+from mynode.values.extended.tsquery import AND, NOT, OR, PHRASE, Operation, Part, Query, Word, words, written
+from mynode.values.extended.tsvector import check_length, checked
 
 _NOTHING: Final = Part(None)
 _WEB_OPERAND: Final = re.compile(r'([-\s!&|()<]*+)(?:"([^"]*+)"?|(.[^\s!&|()<":]*+)|\Z)', re.DOTALL)

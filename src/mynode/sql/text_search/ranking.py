@@ -22,8 +22,8 @@ from mynode.base.text_cache import text_cache
 from mynode.sql.text_search.matching import has_phrase, has_weight, holds
 from mynode.sql.text_search.queries import parsed
 from mynode.values.arrays import dimensions
-from mynode.values.late.tsquery import AND, PHRASE, Operation, Query, Word, words
-from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, occurrences_in
+from mynode.values.extended.tsquery import AND, PHRASE, Operation, Query, Word, words
+from mynode.values.extended.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, occurrences_in
 from mynode.values.reals import shortest
 
 USUAL_WEIGHTS: Final = (0.1, 0.2, 0.4, 1.0)

@@ -14,8 +14,8 @@ from mynode.relation.postings import EVERYTHING, NOTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import LONGEST, Column, Terms
 from mynode.sql.text_search.matching import has_phrase, holds
 from mynode.sql.text_search.queries import parsed
-from mynode.values.late.tsquery import NOT, OR, Query, Word, words
-from mynode.values.late.tsvector import Vector
+from mynode.values.extended.tsquery import NOT, OR, Query, Word, words
+from mynode.values.extended.tsvector import Vector
 
 _MOST_WORDS: Final = 32
 

@@ -13,7 +13,7 @@ from mynode.base.sql_errors import (
     ZeroLengthStringError,
 )
 from mynode.values.arrays import elements
-from mynode.values.late.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, checked, quoted, written
+from mynode.values.extended.tsvector import MAX_POSITION, WEIGHT_SHIFT, WEIGHTS, Vector, checked, quoted, written
 from mynode.values.types import Row
 
 

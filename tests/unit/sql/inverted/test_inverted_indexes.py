@@ -12,11 +12,10 @@ from mynode.base.sql_errors import InvalidBinaryRepresentationError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.index_check import check_indexes
-from mynode.sql.functions.late import MEMBERS, functions_in, names_in
 from mynode.sql.text_search import documents as text_documents
 from mynode.sql.text_search.parser import pieces
-from mynode.values.late.api import BINARY, PARSERS
-from mynode.values.late.tsvector import Vector, written
+from mynode.values.extended.api import BINARY, PARSERS
+from mynode.values.extended.tsvector import Vector, written
 from mynode.values.types import HSTORE, TSQUERY, TSVECTOR
 from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
@@ -202,11 +201,6 @@ def test_reindex_fills_a_gin_index_of_an_older_version():
         ("CREATE INDEX old ON public.t USING gin (body jsonb_path_ops)",)
     ]
     assert check_indexes(database.view) == []
-
-
-@pytest.mark.parametrize("module", MEMBERS)
-def test_the_names_of_late_functions_are_listed(module):
-    assert {function.name for function in functions_in(module)} == set(names_in(module))
 
 
 @pytest.mark.parametrize(

@@ -18,8 +18,8 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     StatementTooComplexError,
 )
-from mynode.values.late.reader import Reader
-from mynode.values.late.tsvector import (
+from mynode.values.extended.reader import Reader
+from mynode.values.extended.tsvector import (
     MAX_BYTES,
     MAX_LEXEME_BYTES,
     MAX_POSITION,

@@ -1,4 +1,4 @@
-"""The text and binary forms of the types that a node imports on first use (`types.LATE_TYPES`).
+"""The text and binary forms of the types of text search and of extensions (`types.EXTENDED_TYPES`).
 
 A TSVECTOR, TSQUERY or HSTORE value is a `str`: its canonical text, which is what PostgreSQL prints. So rows, keys and
 messages need no new encodings, and equal values have equal texts. Functions parse the text when they need its parts.

@@ -1,4 +1,4 @@
-"""Reads, converts, sends and receives values of the late types."""
+"""Reads, converts, sends and receives values of the extended types."""
 
 from __future__ import annotations
 
@@ -10,8 +10,8 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import InvalidNameError
 from mynode.values.citext import Citext
 from mynode.values.documents import Json, Jsonb
-from mynode.values.late import hstore, tsquery, tsvector
-from mynode.values.late.collations import collator as collator
+from mynode.values.extended import hstore, tsquery, tsvector
+from mynode.values.extended.collations import collator as collator
 from mynode.values.types import (
     CITEXT,
     HSTORE,
@@ -60,4 +60,4 @@ BINARY: Final[dict[SqlType, tuple[Callable[[str], bytes], Callable[[bytes], Valu
     TSQUERY: (tsquery.send, tsquery.receive),
     HSTORE: (hstore.send, hstore.receive),
 }
-"""PostgreSQL's binary formats. The other late types are sent as texts."""
+"""PostgreSQL's binary formats. The other extended types are sent as texts."""

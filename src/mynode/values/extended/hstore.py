@@ -9,8 +9,8 @@ from typing import Any, Final, TypeAlias
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, NullValueNotAllowedError, SqlSyntaxError
 from mynode.values.arrays import dimensions
+from mynode.values.extended.reader import Reader
 from mynode.values.json_texts import key_order, quoted
-from mynode.values.late.reader import Reader
 from mynode.values.portions import in_quotes, joined, unescape
 from mynode.values.text import shortened
 

@@ -24,7 +24,7 @@ from unicodedata import combining, normalize
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.values.citext import Collated
-from mynode.values.late import icu, older_collations
+from mynode.values.extended import icu, older_collations
 from mynode.values.portions import portions
 from mynode.values.types import Collating
 

@@ -14,7 +14,7 @@ from typing import Final, TypeAlias
 from mynode.base.limits import MIB
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, SqlSyntaxError
-from mynode.values.late.reader import Reader
+from mynode.values.extended.reader import Reader
 from mynode.values.text import shortened
 
 Lexemes: TypeAlias = Mapping[str, Sequence[int]]

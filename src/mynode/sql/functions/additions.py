@@ -1,0 +1,92 @@
+"""The functions and operators of full-text search and of extensions.
+
+They share names such as `=` and `||` with everyday functions. So the registry asks for them only if nothing else fits a
+call, or if an argument has an extended type. Their owner is an extension, or None for full-text search.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Container, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
+from functools import cache
+from typing import Final
+
+from mynode.relation.extensions import NO_ADDITIONS, Additions
+from mynode.relation.names import search_path
+from mynode.sql.functions.function import Function
+from mynode.sql.syntax.keywords import quoted
+lazy from mynode.sql.extensions import citext, digests, hstore, trigrams, unaccent, uuids
+lazy from mynode.sql.text_search import functions as text_search
+
+BUILT_IN: Final = "pg_catalog"
+
+_ADDITIONS: Final = ContextVar("the extensions and text search objects of the statement", default=NO_ADDITIONS)
+current_additions: Final = _ADDITIONS.get
+use_additions: Final = _ADDITIONS.set
+
+
+@contextmanager
+def using(additions: Additions) -> Iterator[None]:
+    """In this block, names are looked up in these objects instead of the catalog's."""
+    token = _ADDITIONS.set(additions)
+    try:
+        yield
+    finally:
+        _ADDITIONS.reset(token)
+
+
+def installed(schemas: Container[str] | None = None) -> tuple[str, ...]:
+    """The names of the extensions in these schemas, or in any."""
+    extensions = _ADDITIONS.get().extensions
+    return tuple([each.name for each in extensions if schemas is None or each.schema in schemas]) if extensions else ()
+
+
+@cache
+def _by_owner() -> Mapping[str | None, Sequence[Function]]:
+    return {
+        None: text_search.FUNCTIONS,
+        "citext": citext.FUNCTIONS,
+        "hstore": hstore.FUNCTIONS,
+        "pg_trgm": trigrams.FUNCTIONS,
+        "pgcrypto": digests.FUNCTIONS,
+        "unaccent": unaccent.FUNCTIONS,
+        "uuid-ossp": uuids.FUNCTIONS,
+    }
+
+
+@cache
+def _by_name() -> Mapping[str, Mapping[str | None, Sequence[Function]]]:
+    found: dict[str, dict[str | None, list[Function]]] = {}
+    for owner, functions in _by_owner().items():
+        for function in functions:
+            found.setdefault(function.name, {}).setdefault(owner, []).append(function)
+    return found
+
+
+def owners(name: str) -> Sequence[str | None]:
+    """The owners of the functions or operators with this name, installed or not."""
+    return list(_by_name().get(name, ()))
+
+
+def is_added(name: str, schema: str | None = None) -> bool:
+    """Whether a call can mean one of these functions. With `schema`, only those of its extensions count."""
+    if schema is None:
+        return any(each in (None, *installed()) for each in owners(name))
+    return any(each.schema == schema and each.name in owners(name) for each in _ADDITIONS.get().extensions)
+
+
+def members(owner: str | None) -> Sequence[Function]:
+    """The owner's functions and operators."""
+    return _by_owner().get(owner, ())
+
+
+def added_functions(name: str, usable: Sequence[str | None]) -> list[Function]:
+    """The functions or operators with this name that belong to these owners."""
+    return [each for owner, functions in _by_name().get(name, {}).items() if owner in usable for each in functions]
+
+
+def schema_prefix(extension: str | None) -> str:
+    """What a definition must print before a member of the extension, so that PostgreSQL finds it: `public.`."""
+    found = None if extension is None else _ADDITIONS.get().extension(extension)
+    return "" if found is None or found.schema in ("pg_catalog", *search_path()) else f"{quoted(found.schema)}."
