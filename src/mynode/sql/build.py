@@ -65,7 +65,7 @@ class StatementBuilder:
 
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""
-        if isinstance(node, plan.DataPlan | plan.SchemaPlan):
+        if isinstance(node, (plan.DataPlan, plan.SchemaPlan)):
             return self._built(self._lowered(node), self._lowering)
         match node:
             case plan.Notify(channel, payload):

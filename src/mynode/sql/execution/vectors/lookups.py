@@ -34,6 +34,8 @@ VectorJoining: TypeAlias = Callable[[Iterable[Batch], ExecutionContext], Iterato
 """A join that is given the batches of its left side."""
 
 _REPLACED: Final = "Lookups Replaced by a Scan"
+_START_US: Final = 100
+"""What a scan costs besides its rows."""
 _MOST_PATIENCE: Final = 16
 _SAMPLED_RANGES: Final = 32
 
@@ -56,7 +58,7 @@ class TableInstead:
 
     def is_worth(self, lookups_us: float, context: ExecutionContext) -> bool:
         """Whether to scan this time, if the look-ups would take so many µs."""
-        saved_us = lookups_us - self._table_rows * vector_forms.KEPT_ROW_US
+        saved_us = lookups_us - _START_US - self._table_rows * vector_forms.KEPT_ROW_US
         if saved_us <= 0:
             return False
         decoding_us = self._table_rows * self._scan.decoding_us(context)
@@ -96,7 +98,7 @@ def index_scan(node: VectorIndexScan, ranges: Ranges, by_index: Vectors, table: 
 
     def run(context: ExecutionContext) -> Iterator[Batch]:
         count = rows_in(context.transaction, keys := ranges(context))
-        if count <= node.table.most_entries or not table.is_worth(count * vector_forms.FOUND_ROW_US, context):
+        if not table.is_worth(count * vector_forms.FOUND_ROW_US, context):
             return by_index(context)
         table.record(keys, context)
         note(node, _REPLACED, round(count), context)
