@@ -55,6 +55,14 @@ INSERT INTO reviews
 SELECT g, CASE WHEN g % 500 > 0 THEN g * 3 % (:n / 2) + 1 END, g * 29 % :n + 1, g % 7 % 5 + 1, 'review ' || g
 FROM generate_series(1, :n * 2) g;
 
+-- Its columns are slow to decode.
+CREATE TABLE invoices (
+    id int PRIMARY KEY, reminders int NOT NULL, net numeric, tax numeric, sent timestamp, due timestamp, token uuid);
+INSERT INTO invoices
+SELECT g, 0, g * 1.25, g * 0.25, timestamp '2020-01-01' + g * interval '1 hour',
+    timestamp '2020-02-01' + g * interval '1 hour', md5(g::text)::uuid
+FROM generate_series(1, :n / 4) g;
+
 CREATE TABLE baskets (id int PRIMARY KEY, product_ids int[] NOT NULL);
 INSERT INTO baskets SELECT g, ARRAY[g, g * 3 % :n + 1, g * 7 % :n + 1] FROM generate_series(1, :n / 2) g;
 

@@ -36,7 +36,7 @@ Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 Shorten: TypeAlias = Callable[[bytes, int], tuple[bytes, Iterable[int]]]
 """Cuts a value down to about so many bytes, by putting NULL into its long slots. Also returns these slots."""
 Search: TypeAlias = Callable[[Leaf], int]
-"""Returns 0 if a scan must read the leaf. Otherwise it is skipped, at this cost; see `relation.needles`."""
+"""Returns 0 if a scan must read the leaf. Otherwise it is skipped, at this cost; see `relation.leaf_search`."""
 
 _FULL_COST: Final = 3
 """The cost of decoding all columns, relative to decoding only the used ones."""

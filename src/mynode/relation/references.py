@@ -22,7 +22,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import ForeignKeyViolationError
 from mynode.mvcc.locks import ROW_SHARE, Among
 from mynode.mvcc.transaction import Item, Transaction
-from mynode.relation import needles
+from mynode.relation import leaf_search
 from mynode.relation.indexes import IndexEntries, shown_columns
 from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.relation.records import scan_decoder
@@ -255,7 +255,7 @@ class Reference:
         decoder = scan_decoder(rows.table, set(range(len(rows.table.columns))).difference(self.child_columns))
         own = wanted if self._as_in_child is None else list(map(self._as_in_child, wanted))
         columns = ((ordinal, (each[at] for each in own)) for at, ordinal in enumerate(self.child_columns))
-        decoder = decoder.searching(lambda: needles.search(rows.table, columns))
+        decoder = decoder.searching(lambda: leaf_search.search(rows.table, columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
         for keys, batch in runs:
             pause_if_due()

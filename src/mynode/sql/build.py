@@ -15,8 +15,8 @@ from mynode.sql.execution import analyze, copied, hedging, operators
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, ExecutionContext, Export, letting_go, typed_if_deep
+from mynode.sql.execution.key_ranges import ranges_of, rows_in
 from mynode.sql.execution.output import long_ordinals, select
-from mynode.sql.execution.scan import ranges_of, rows_in
 from mynode.sql.optimizer.costs import estimates_of
 from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.physical import statements, vector_forms

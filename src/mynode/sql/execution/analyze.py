@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sized
+from contextlib import contextmanager
 from dataclasses import replace
 
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, RowsOf, Source, in_batches
@@ -24,19 +25,29 @@ def note(node: Node, label: str, count: int, context: ExecutionContext) -> None:
         measure.notes[label] += count
 
 
+@contextmanager
+def _working(measure: Measure, context: ExecutionContext) -> Iterator[None]:
+    """The time of the block includes that of the operators below. What these spill is their own."""
+    memory, started_s = context.memory, context.stopwatch()
+    before = memory.spilled_bytes
+    yield
+    measure.seconds += context.stopwatch() - started_s
+    if spilled_bytes := memory.spilled_bytes - before:
+        measure.notes["Bytes Spilled"] += spilled_bytes
+        memory.spilled_bytes = before
+
+
 def measured[B: Sized](source: Source[B], node: Node) -> Source[B]:
-    """Yields the same rows, and records their number and time for the plan node."""
+    """Yields the same rows, and records their number, its time and its spilling for the node."""
 
     def run(context: ExecutionContext) -> Iterator[B]:
         measure = measure_of(node, context)
         measure.loops += 1
-        stopwatch = context.stopwatch
-        started_s, batches = stopwatch(), source(context)
-        measure.seconds += stopwatch() - started_s
+        with _working(measure, context):
+            batches = source(context)
         while True:
-            started_s = stopwatch()
-            batch = next(batches, None)
-            measure.seconds += stopwatch() - started_s
+            with _working(measure, context):
+                batch = next(batches, None)
             if batch is None:
                 return
             measure.rows += len(batch)

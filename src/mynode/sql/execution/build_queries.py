@@ -93,7 +93,7 @@ class QueryBuilder:
         """The operator of a node below an `AtOnce`."""
         match node:
             case physical.Scan():
-                rows_of = scan.single_row(node, self.tables[node.table.key])
+                rows_of = scan.TableScan(node, self.tables[node.table.key]).single_row()
             case physical.Compute(condition=None, values=None):
                 rows_of = self.at_once(node.input)
             case physical.Compute():

@@ -51,9 +51,14 @@ _BLOCK_BYTES: Final = (4 * KIB, 256 * KIB)
 
 
 class Memory(Struct):
-    """Counts the approximate memory of one execution's operators, and has their temporary file."""
+    """Counts the approximate memory of one execution's operators, and has their temporary file.
+
+    Attributes:
+        spilled_bytes: written to the file, and not yet assigned to an operator by EXPLAIN ANALYZE.
+    """
 
     held_bytes: int = 0
+    spilled_bytes: int = 0
     _file: BlockFile | None = None
 
     def must_spill(self, own_bytes: int, *, is_reused: bool = False) -> bool:

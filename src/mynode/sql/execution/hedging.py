@@ -28,7 +28,7 @@ from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
 if TYPE_CHECKING:
-    from mynode.sql.execution.scan import Sieve
+    Sieve = Callable[[Sequence[Row], ExecutionContext], list[int]]
 
 _CAREFUL_RUNS: Final = 15
 _NARROW: Final = 0.2
@@ -150,7 +150,7 @@ class Stake:
         """
         is_other_narrow = self._most < _NARROW * table_rows
 
-        def passing(rows: Sequence[Row], context: ExecutionContext) -> Sequence[int]:
+        def passing(rows: Sequence[Row], context: ExecutionContext) -> list[int]:
             found = sieve(rows, context)
             if is_other_narrow or not context.transaction.notes.reads_exactly:
                 self._spend(len(rows) - len(found), context)

@@ -28,7 +28,8 @@ from mynode.sql.execution.analyze import measure_of
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
-from mynode.sql.execution.scan import decoder_of, existing, key_range, rechecked, rows_in, without_records
+from mynode.sql.execution.key_ranges import key_range, rows_in
+from mynode.sql.execution.scan import TableScan, existing, rechecked
 from mynode.sql.physical.nodes import BatchedLookups, HashInstead, NestedLoop, Reads, Scan
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.types import SHORT_TYPES, Row
@@ -164,7 +165,7 @@ def _at_once(
 
 
 def _by_primary_key(rows: TableRows, scan: Scan) -> _Find:
-    decoder = decoder_of(scan)
+    decoder = TableScan(scan, rows).decoder
     arrange = (lambda found: [()] * len(found)) if scan.reads is Reads.NOTHING else rows.arrange
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
@@ -186,7 +187,8 @@ def _by_primary_key(rows: TableRows, scan: Scan) -> _Find:
 def _by_items(rows: TableRows, lookups: BatchedLookups) -> _Find:
     """Through an index, or by the first columns of the primary key."""
     path, is_unique, most = lookups.path, lookups.is_unique, lookups.most
-    decoder, arrange, covered = decoder_of(lookups.scan), rows.arrange, without_records(lookups.scan)
+    scan = TableScan(lookups.scan, rows)
+    decoder, arrange, covered = scan.decoder, rows.arrange, scan.from_entries
 
     def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
         if is_unique:

@@ -113,6 +113,7 @@ class Spool[T](Sequence[T]):
             self._blocks.append(memory.file().write(spool_blocks.encoded(items)))
             self._starts.append(self._starts[-1] + len(items))
             written_bytes += self._blocks[-1].length
+        memory.spilled_bytes += written_bytes
         self.size_bytes += max(0, written_bytes - self._tail_bytes)  # The estimate has missed long values.
         memory.release(self._tail_bytes)
         self._tail_bytes = 0

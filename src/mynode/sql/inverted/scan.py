@@ -2,23 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from math import inf, sqrt
 from typing import Final
 
-from msgspec.structs import replace
-
-from mynode.base.limits import ROWS_PER_BATCH
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.keys import index_prefix
 from mynode.relation.postings import Search, matching_share
-from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
-from mynode.sql.execution.scan import Given, rows_of
-from mynode.sql.plan.expressions import PlanColumn
+from mynode.sql.execution.scan import TableScan
 from mynode.sql.plan.knowledge import SearchTest
 from mynode.values.types import Row
 
@@ -28,12 +23,10 @@ _FETCHES_PER_TEST: Final = 16
 _FIRST_ROWS: Final = 10
 
 
-def searched(
-    rows: TableRows, columns: Sequence[PlanColumn], node: plan.IndexSearch, whole_table: Batches, give: Given
-) -> Batches:
+def searched(scan: TableScan, node: plan.IndexSearch, whole_table: Batches) -> Batches:
     """The candidates. If the values allow all rows, as in `tags @> '{}'`, `whole_table` reads them."""
-    prefixes, values = _prefixes(rows.table, node), Compiler().values(node.values)
-    test = None if node.exactly is None else Compiler(columns).rows(node.condition, None)
+    prefixes, values = _prefixes(scan.rows.table, node), Compiler().values(node.values)
+    test = None if node.exactly is None else Compiler(scan.node.columns).rows(node.condition, None)
 
     def tested(batches: Iterator[list[Row]], context: ExecutionContext) -> Iterator[list[Row]]:
         return batches if test is None else (test(batch, context) for batch in batches)
@@ -41,17 +34,15 @@ def searched(
     if len(prefixes) < len(node.indexes):  # The search was planned for a parent of this table.
         return lambda context: tested(whole_table(context), context)
 
-    fetch, later = replace(give, fetches=True, is_direct=False), ROWS_PER_BATCH if give.is_read_whole else 1
-
     def found_by(search: Search, transaction: Transaction) -> Iterator[list[Row]]:
-        return rows_of(rows, ((key, key) for key in search.rows(transaction)), fetch, transaction, later=later)
+        return scan.of_keys(search.rows(transaction), transaction)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        transaction, given = context.transaction.for_scan(is_locked=give.is_locked), values(context)
+        transaction, given = context.transaction.for_scan(is_locked=scan.node.is_locked), values(context)
         search: Search = node.search(iter(given), prefixes, context)
         size = search.size(transaction)
         exact = node.exactly and node.exactly(iter(given), prefixes, context)
-        if exact and _pays(exact.size(transaction), size, size if give.is_read_whole else min(size, _FIRST_ROWS)):
+        if exact and _pays(exact.size(transaction), size, size if scan.node.is_read_whole else min(size, _FIRST_ROWS)):
             yield from found_by(exact, transaction)
         else:
             yield from tested(whole_table(context) if size == inf else found_by(search, transaction), context)

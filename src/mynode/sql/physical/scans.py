@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
-from mynode.relation.needles import MOST_VALUES
+from mynode.relation.leaf_search import MOST_VALUES
 from mynode.sql import plan
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.estimate import estimated_rows
@@ -52,7 +52,7 @@ def lowered_scan(node: plan.Scan, demand: Demand) -> Scan:
         search=node.search,
         is_locked=node.is_locked and node.key is not None,
         is_read_whole=demand.is_whole,
-        in_any_order=demand.in_any_order and not node.is_ordered,
+        in_any_order=demand.in_any_order and node.fetches and not node.is_ordered,
         has_few_per_key=bool(points) and estimated_rows(node) <= FEW_IN_LEAF * len(points),
         first_batch=first_batch(node, demand),
     )

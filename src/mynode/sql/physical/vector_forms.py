@@ -103,7 +103,11 @@ def fetches_many(node: plan.QueryNode) -> bool:
         return False
     if node.is_ordered or node.bare or node.key is not None or not _is_stored(node):
         return False
-    if finds_single_rows(node) or node.path not in access_paths(node.table) or not (ranges := ranges_of(node.access)):
+    if (
+        finds_single_rows(node)
+        or node.path not in access_paths(node.table)
+        or not (ranges := simple_ranges(node.access))
+    ):
         return False
     width, tested = max(len(each.prefix) + 1 for each in ranges), {test.operand for test in comparisons(node.settled)}
     if not tested.issuperset(keys_of(node, node.path)[:width]):  # Its own conditions would let more rows through.
@@ -121,7 +125,7 @@ def scan_us(table_rows: float) -> float:
     return LARGE_ROWS * _ROW_US + table_rows * KEPT_ROW_US
 
 
-def ranges_of(access: plan.Access) -> list[plan.KeyRange]:
+def simple_ranges(access: plan.Access) -> list[plan.KeyRange]:
     """The ranges that the access reads; empty unless they are few and simple. A NULL can stand for IS NULL."""
     match access:
         case plan.KeyRange():
@@ -184,7 +188,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
         case plan.Scan():
             is_in_order = node.path is None or node.path.is_primary or node.bare
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
-            has_ranges = isinstance(node.access, plan.FullScan) or bool(ranges_of(node.access))
+            has_ranges = isinstance(node.access, plan.FullScan) or bool(simple_ranges(node.access))
             return is_in_order and is_plain and has_ranges and not finds_single_rows(node)
         case plan.WithScan():
             return node.scanned > LARGE_ROWS

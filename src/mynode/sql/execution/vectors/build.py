@@ -14,8 +14,8 @@ from mynode.sql.execution.analyze import note
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining
+from mynode.sql.execution.key_ranges import ranges_of
 from mynode.sql.execution.operators import behind, checked_counts
-from mynode.sql.execution.scan import ranges_of
 from mynode.sql.execution.sort import rows_wanted
 from mynode.sql.execution.vectors import lookups
 from mynode.sql.execution.vectors.columns import Batch, Objects, Vectors, enlarged, repeated

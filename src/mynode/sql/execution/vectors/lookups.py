@@ -22,7 +22,7 @@ from mynode.sql.execution import lookups
 from mynode.sql.execution.analyze import note
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import lookup_joined
-from mynode.sql.execution.scan import Ranges, rows_in
+from mynode.sql.execution.key_ranges import Ranges, rows_in
 from mynode.sql.execution.vectors.columns import BATCH_ROWS, Batch, Vectors, enlarged
 from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.joins import HashJoin

@@ -1,8 +1,8 @@
 """Reads the columns of a table, a stretch at a time: from the cache, or else from its records.
 
-In `SELECT * FROM wide WHERE rare`, most values are never used, and texts would fill the cache. So a scan with a `Sieve`
-keeps only the tested columns and the keys, and decodes the rows that pass. It keeps the other columns if they are
-small, or once it has decoded so many rows that this would have paid, and only while the cache takes them.
+In `SELECT * FROM wide WHERE rare`, most values are never used, and texts would fill the cache. So a scan with a
+prefilter keeps only the tested columns and the keys, and decodes the rows that pass. It keeps the other columns if they
+are small, or once it has decoded so many rows that this would have paid, and only while the cache takes them.
 """
 
 from __future__ import annotations
@@ -73,7 +73,7 @@ class _Keys:
         return (self._data[start:end] for start, end in ends)
 
 
-class Sieve(Frozen):
+class _Prefilter(Frozen):
     """A condition that few rows of a scan pass. The scan may leave out the other rows.
 
     Attributes:
@@ -104,10 +104,10 @@ class ColumnScan:
         self._whole = node.path.limits if node.path else (table.low, table.high)
         self._keeps_cuts = isinstance(node.access, plan.KeyPoints)
         """Whether the ends of the ranges will come again, as those of a tenant's rows do."""
-        self._sieve: Sieve | None = None
+        self._prefilter: _Prefilter | None = None
         if (prefilter := node.prefilter) is not None:
             tested = sorted(each.id for each in columns_of([prefilter.condition]))
-            self._sieve = Sieve(tester(prefilter.condition), tested, node, prefilter.is_bulky)
+            self._prefilter = _Prefilter(tester(prefilter.condition), tested, node, prefilter.is_bulky)
         columns = {id_: table.table.columns[ordinal] for id_, ordinal in self._ordinals.items()}
         self._names: dict[int, Hashable] = {
             id_: (column.slot, column.type, exact(column.missing)) for id_, column in columns.items()
@@ -116,7 +116,7 @@ class ColumnScan:
 
     def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
-        transaction, began, sieve = context.transaction.for_scan(), COLUMN_CACHE.now(), self._sieve
+        transaction, began, prefilter = context.transaction.for_scan(), COLUMN_CACHE.now(), self._prefilter
         transaction, has_room = transaction if self._is_recorded else transaction.unrecorded(), True
         for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
             pause_if_due()
@@ -125,20 +125,20 @@ class ColumnScan:
             is_cut = any(edge in limits and edge not in self._whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
             price = len(part.twigs) * _SIFTED_PER_TWIG
-            if sieve is None or self._is_kept(part) or (has_room and part.twigs and not sieve.is_bulky):
+            if prefilter is None or self._is_kept(part) or (has_room and part.twigs and not prefilter.is_bulky):
                 has_room &= yield from self._read(part, began)
             elif has_room and (keys := COLUMN_CACHE.find(part).get(_Keys)) is not None and keys.credit >= price:
                 has_room = yield from self._read(part, began)
                 keys.credit = 0 if has_room else -price * _MOST_PATIENCE
             else:
-                passed = self._sifted(part, sieve, context, began)
+                passed = self._prefiltered(part, prefilter, context, began)
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
         whole = list(stretches(context.transaction, *self._whole))
         missing = [each for each in whole if not self._is_kept(each)]
-        missing = [each for each in missing if not self._can_sift(COLUMN_CACHE.find(each), self._sieve)]
+        missing = [each for each in missing if not self._can_prefilter(COLUMN_CACHE.find(each), self._prefilter)]
         if not missing:
             return 0
         runs = missing[0].reader.unrecorded().scan_runs(missing[0].low, missing[0].high, first=_SAMPLE, longest=_SAMPLE)
@@ -150,37 +150,43 @@ class ColumnScan:
         items = COLUMN_CACHE.find(stretch)
         return _Length in items and all(name in items for name in self._names.values())
 
-    def _can_sift(self, kept: Mapping[Hashable, Sized], sieve: Sieve | None) -> bool:
-        return sieve is not None and _Keys in kept and all(self._names[id_] in kept for id_ in sieve.columns)
+    def _can_prefilter(self, kept: Mapping[Hashable, Sized], prefilter: _Prefilter | None) -> bool:
+        return prefilter is not None and _Keys in kept and all(self._names[id_] in kept for id_ in prefilter.columns)
 
     def _decoded(self, records: Sequence[bytes], ids: Sequence[int]) -> Batch:
         vectors = decoded(records, self._table, [self._ordinals[id_] for id_ in ids])
         return Batch(len(records), dict(zip(ids, vectors, strict=True)))
 
-    def _sifted(self, stretch: Stretch, sieve: Sieve, context: ExecutionContext, began: int) -> Iterator[list[bytes]]:
+    def _prefiltered(
+        self, stretch: Stretch, prefilter: _Prefilter, context: ExecutionContext, began: int
+    ) -> Iterator[list[bytes]]:
         """The records that pass. If the cache has the tested columns, no others are read."""
-        if (found := self._by_cache(stretch, sieve, context)) is not None:
+        if (found := self._by_cache(stretch, prefilter, context)) is not None:
             return _chosen(stretch, *found)
-        return (list(compress(records, mask)) for _, records, mask in self._by_records(stretch, sieve, context, began))
+        return (
+            list(compress(records, mask)) for _, records, mask in self._by_records(stretch, prefilter, context, began)
+        )
 
-    def _by_cache(self, stretch: Stretch, sieve: Sieve, context: ExecutionContext) -> tuple[_Keys, Mask] | None:
+    def _by_cache(
+        self, stretch: Stretch, prefilter: _Prefilter, context: ExecutionContext
+    ) -> tuple[_Keys, Mask] | None:
         """The keys, and which of their rows pass; None unless the cache has the tested columns."""
-        if not self._can_sift(kept := COLUMN_CACHE.find(stretch), sieve):
+        if not self._can_prefilter(kept := COLUMN_CACHE.find(stretch), prefilter):
             return None
-        tested = Batch(kept[_Length].rows, {id_: kept[self._names[id_]] for id_ in sieve.columns})
-        return kept[_Keys], sieve.passing(tested, context)
+        tested = Batch(kept[_Length].rows, {id_: kept[self._names[id_]] for id_ in prefilter.columns})
+        return kept[_Keys], prefilter.passing(tested, context)
 
     def _by_records(
-        self, stretch: Stretch, sieve: Sieve, context: ExecutionContext, began: int
+        self, stretch: Stretch, prefilter: _Prefilter, context: ExecutionContext, began: int
     ) -> Iterator[tuple[list[bytes], Sequence[bytes], list[bool]]]:
         """The keys and records, and which of them pass. The tested columns and the keys are then kept."""
-        names = {id_: self._names[id_] for id_ in sieve.columns}
+        names = {id_: self._names[id_] for id_ in prefilter.columns}
         keys: list[bytes] = []
         parts: list[Batch] = []
         size_bytes = count = 0
         for records in _records(stretch, keys):
-            parts.append(tested := self._decoded(records, sieve.columns))
-            own, mask = keys[-len(records) :], sieve.passing(tested, context)
+            parts.append(tested := self._decoded(records, prefilter.columns))
+            own, mask = keys[-len(records) :], prefilter.passing(tested, context)
             size_bytes += tested.size_bytes + len(records) * len(keys[-1])
             if size_bytes > _most_bytes() or not stretch.twigs:
                 del parts[:], keys[:]

@@ -11,7 +11,7 @@ from hypothesis import strategies as st
 from mynode.base.sql_errors import DivisionByZeroError
 from mynode.mvcc import decoded
 from mynode.mvcc.transaction import Transaction
-from mynode.relation import needles
+from mynode.relation import leaf_search
 from mynode.relation.records import encode_record
 from mynode.values.documents import Jsonb
 from mynode.values.json_texts import canonical
@@ -104,13 +104,13 @@ def decodings(monkeypatch):
 @pytest.fixture
 def searches(monkeypatch):
     """The leaves that were searched."""
-    leaves, search = [], needles.search
+    leaves, search = [], leaf_search.search
 
     def counted(*given):
         rule_out = search(*given)
         return lambda leaf: leaves.append(leaf) or rule_out(leaf)
 
-    monkeypatch.setattr("mynode.relation.needles.search", counted)
+    monkeypatch.setattr("mynode.relation.leaf_search.search", counted)
     return leaves
 
 
@@ -177,7 +177,7 @@ def test_leaves_that_are_searched_again_and_again_keep_their_rows(searches):
 @given(st.integers(-(2**63), 2**63 - 1) | st.integers(-70_000, 70_000) | st.text() | st.uuids())
 @example(UUID(int=0))
 def test_each_encoding_of_a_value_contains_its_needle(value):
-    needle = needles._needle(value)
+    needle = leaf_search._needle(value)
     assert needle in encode_record((value,))
     assert needle in pack_rows([[value]])[0]
     if isinstance(value, int):
@@ -187,12 +187,12 @@ def test_each_encoding_of_a_value_contains_its_needle(value):
 @given(st.text(st.characters(exclude_categories=["Cs"], exclude_characters="\0")), st.booleans())
 def test_a_document_contains_the_needle_of_its_member(text, is_escaped):
     stored = encode_record((Jsonb(canonical(json.dumps({"a": text}, ensure_ascii=is_escaped))),))
-    assert needles._may_be_hidden(text, None) or needles._needle(text) in stored
+    assert leaf_search._may_be_hidden(text, None) or leaf_search._needle(text) in stored
 
 
 def test_a_search_that_rules_out_nothing_is_seldom_tried_and_then_resumes():
     tried = []
-    search = needles._while_it_pays(lambda leaf: tried.append(leaf) or int(leaf >= 200))
+    search = leaf_search._while_it_pays(lambda leaf: tried.append(leaf) or int(leaf >= 200))
     ruled_out = [leaf for leaf in range(400) if search(leaf)]
     assert len([leaf for leaf in tried if leaf < 200]) < 25
     assert ruled_out[-184:] == list(range(216, 400))
