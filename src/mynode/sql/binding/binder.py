@@ -110,9 +110,11 @@ from mynode.sql.plan.expressions import (
     OuterValue,
     PlanColumn,
     PreviousValue,
+    WindowCall,
     as_outer,
     children,
     columns_in,
+    is_volatile,
     outer_columns_of,
     substitute,
     with_children,
@@ -372,7 +374,7 @@ class Binder:
         found: Expression | None = self._find_column(node)
         if found is None and node.column == "tableoid" and (oid := self._scope.table_oid(node.table)):
             marker = next(
-                source.marker
+                None if source.marker is None or source.marker.type is BOOLEAN else source.marker
                 for source in self._scope.sources
                 if source.oid == oid and node.table in (None, source.name, source.qualified)
             )
@@ -842,7 +844,12 @@ class Binder:
             raise GroupingError("aggregate function calls cannot be nested", position=position)
         if owner.aggregates_in is not None:
             raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
+        call = self.distinguished(call)
         return call if owner is self else OuterValue(owner._called_from_below(call, self._results, mark))
+
+    def distinguished[T: (AggregateCall, WindowCall)](self, call: T) -> T:
+        """The call, made unequal to all others if it is volatile. Equal calls are computed only once."""
+        return replace(call, occurrence=self._ids.id()) if is_volatile(call) else call
 
     def _owner_of(self, columns: set[PlanColumn]) -> Binder | None:
         """The binder of the innermost query that has one of the columns, or computes it as an aggregate."""

@@ -19,7 +19,15 @@ from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, as_outer, columns_of, is_nullable
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Expression,
+    PlanColumn,
+    as_outer,
+    columns_of,
+    is_nullable,
+    is_volatile,
+)
 from mynode.sql.plan.parts import outer_columns
 
 
@@ -137,8 +145,11 @@ def limited(
     offset: Expression | None,
     pending: Sequence[Pending],
     ties: Sequence[Expression],
+    ids: ColumnIds,
 ) -> plan.QueryNode:
     """The node with a LIMIT and an OFFSET, which can contain sub-queries: `LIMIT (SELECT n FROM settings)`.
+
+    These and volatile counts are computed first, so that later stages may copy the counts.
 
     Args:
         ties: for WITH TIES, the expressions of ORDER BY.
@@ -147,9 +158,15 @@ def limited(
     def cut(limit: Expression | None, offset: Expression | None) -> plan.QueryNode:
         return plan.TiedLimit(node, limit, offset, tuple(ties)) if ties else plan.Limit(node, limit, offset)
 
-    if not pending:
+    counts = tuple(filter(None, (offset, limit)))
+    has_effects = any(map(is_volatile, counts))
+    if not pending and not has_effects:
         return cut(limit, offset)
     results = with_subqueries(plan.ValueRows(((),), ()), pending)
+    if has_effects:
+        columns = tuple(ids.column("?column?", each.type, nullable=True) for each in counts)
+        results = plan.Project(results, counts, columns)
+        limit, offset = limit and ColumnValue(columns[-1]), offset and ColumnValue(columns[0])
     limit, offset = (part and as_outer(part, frozenset(results.columns)) for part in (limit, offset))
     joined = plan.LookupJoin(plan.JoinKind.INNER, results, cut(limit, offset))
     return plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns)

@@ -92,7 +92,8 @@ class Windows:
         if names_aggregate(node) and not (node.name in WINDOW_FUNCTIONS and routines.is_built_in_call(node, arguments)):
             call = aggregate_call(self._calls, node, arguments, (), filter_)
             given = tuple(argument for argument in (call.argument, call.second) if argument is not None)
-            return finished(call.aggregate, WindowCall(call.aggregate, given, filter_, window, frame, call.type))
+            over_window = WindowCall(call.aggregate, given, filter_, window, frame, call.type)
+            return finished(call.aggregate, self._binder.distinguished(over_window))
         function = WINDOW_FUNCTIONS.get(node.name)
         if function is None and is_function(node.name):
             raise WrongObjectTypeError(
@@ -107,7 +108,7 @@ class Windows:
         if function is None or typed is None:
             raise undefined_function(node.name, [argument.type for argument in arguments], node.position)
         type_ = typed[0].type if function.result is ANY else function.result
-        return WindowCall(function, typed, None, window, frame, type_)
+        return self._binder.distinguished(WindowCall(function, typed, None, window, frame, type_))
 
     @contextmanager
     def _refusing(self, reason: str) -> Iterator[None]:

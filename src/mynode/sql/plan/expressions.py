@@ -271,6 +271,7 @@ class AggregateCall(Frozen):
         filter: only rows for which it is TRUE are aggregated.
         second: the second argument, as in `string_agg(name, ', ')` or `corr(y, x)`.
         order: the order in which the rows are aggregated.
+        occurrence: tells equal calls with volatile parts apart, so that each is computed. It is 0 for other calls.
     """
 
     aggregate: Aggregate
@@ -279,6 +280,7 @@ class AggregateCall(Frozen):
     filter: Expression | None = None
     second: Expression | None = None
     order: tuple[SortKey, ...] = ()
+    occurrence: int = 0
 
     @property
     def type(self) -> SqlType:
@@ -322,6 +324,7 @@ class WindowCall(Frozen):
 
     Attributes:
         filter: for an aggregate, only rows for which it is TRUE are aggregated.
+        occurrence: see `AggregateCall`.
     """
 
     function: Aggregate | WindowFunction
@@ -330,6 +333,7 @@ class WindowCall(Frozen):
     window: Window
     frame: Frame
     type: SqlType
+    occurrence: int = 0
 
 
 Expression: TypeAlias = (

@@ -362,21 +362,21 @@ class FromPlanner:
         return Rows(self._joined(join.kind, left.node, right.node, condition), scope)
 
     def _marked(self, rows: Rows) -> Rows:
-        """Gives a query a `Source.marker`, if its rows could otherwise be mistaken for the NULLs of an outer join."""
-        node, (source, *others) = rows.node, rows.scope.sources
-        if (
-            others
-            or source.oid
-            or isinstance(node, (plan.Scan, plan.CatalogRows))
-            or not all(column.nullable for column in source.columns)
-        ):
+        """Gives a `Source.marker` to each source whose rows could be mistaken for the NULLs of an outer join."""
+
+        def needs_marker(source: Source) -> bool:
+            return source.marker is None and not source.optional and all(column.nullable for column in source.columns)
+
+        node, sources = rows.node, rows.scope.sources
+        if isinstance(node, plan.CatalogRows) or not any(map(needs_marker, sources)):
             return rows
         # A function is inlined only if its projection has nothing but its own columns.
         if not isinstance(node, plan.Project) or isinstance(node.input, plan.FunctionRows):
             node = plan.Project(node, tuple(map(ColumnValue, node.columns)), node.columns)
-        marker = self._ids.column("*", BOOLEAN, nullable=True, source=source.name)
+        marker = self._ids.column("*", BOOLEAN, nullable=True, source=next(filter(needs_marker, sources)).name)
         marked = plan.Project(node.input, (*node.values, Constant(True, BOOLEAN)), (*node.columns, marker))
-        return Rows(marked, Scope((replace(source, marker=marker),)))
+        sources = tuple(replace(each, marker=marker) if needs_marker(each) else each for each in sources)
+        return Rows(marked, replace(rows.scope, sources=sources))
 
     def _joined_by_name(
         self, join: ast.Join, left: Rows, right: Rows, scope: Scope, names: Sequence[ast.Identifier]

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
-from typing import Final
+from typing import Final, cast
 
 from mynode.base.limits import MAX_GROUPING_KEYS
 from mynode.base.pausing import with_pauses
@@ -19,10 +19,11 @@ from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, Stat
 from mynode.sql import plan
 from mynode.sql.binding.aggregate_calls import GROUPING
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.collating import without_order
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.scope import ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
-from mynode.sql.functions.arrays import subscript
+from mynode.sql.functions.arrays import BOXING, subscript
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -30,10 +31,14 @@ from mynode.sql.plan.expressions import (
     Constant,
     Expression,
     PlanColumn,
+    children,
     columns_in,
     is_nullable,
+    is_volatile,
+    only_if,
     substitute,
     walk,
+    with_children,
 )
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.syntax import ast
@@ -110,6 +115,48 @@ def _keys_of_sets(keys: Sequence[Expression], sets: Sequence[Set[int]]) -> tuple
     )
 
 
+class _VolatileInputs:
+    """Computes the volatile keys and arguments of an aggregation below it, once for each row.
+
+    The aggregation would compute them again for each grouping set, and for the order of `array_agg(x ORDER BY x)`.
+    """
+
+    def __init__(self, ids: ColumnIds) -> None:
+        self._ids = ids
+        self._values: dict[PlanColumn, Expression] = {}
+        self._filters: dict[PlanColumn, Expression] = {}
+
+    def column(self, value: Expression, only_where: Expression | None = None) -> Expression:
+        """A column in place of the value, if that is volatile."""
+        if not is_volatile(value):
+            return value
+        if isinstance(value, Call) and value.function.inline == BOXING:
+            return with_children(value, [self.column(value.arguments[0], only_where)])
+        column = self._ids.column("?column?", value.type, nullable=True)
+        self._values[column] = value if only_where is None else only_if(only_where, value)
+        return ColumnValue(column)
+
+    def of_call(self, call: AggregateCall) -> AggregateCall:
+        """The call with columns for its volatile parts. Its keys and its arguments share those that are equal."""
+        test = call.filter
+        if test is not None and is_volatile(test):
+            column = self._ids.column("?column?", test.type, nullable=True)
+            self._filters[column], test = test, ColumnValue(column)
+        ordered = dict.fromkeys(without_order(key.value) for key in call.order)
+        known = {value: self.column(value, test) for value in ordered if is_volatile(value)}
+        call = replace(call, filter=test)
+        return cast(
+            "AggregateCall",
+            with_children(call, [self.column(substitute(each, known.get), test) for each in children(call)]),
+        )
+
+    def computed(self, rows: plan.QueryNode) -> plan.QueryNode:
+        """The rows with the columns that have been asked for."""
+        for new in filter(None, (self._filters, self._values)):
+            rows = plan.Project(rows, (*map(ColumnValue, rows.columns), *new.values()), (*rows.columns, *new))
+        return rows
+
+
 class Grouping:
     """Replaces the keys and the aggregates in expressions by columns of the aggregation.
 
@@ -180,10 +227,15 @@ class Grouping:
 
     def node(self, rows: plan.QueryNode) -> plan.Aggregation:
         """The aggregation of these rows."""
+        keys, calls = self._keys, self._calls
+        if any(map(is_volatile, (*keys, *calls) if self._sets else (call for call in calls if call.order))):
+            inputs = _VolatileInputs(self._ids)
+            keys, calls = tuple(map(inputs.column, keys)), tuple(map(inputs.of_call, calls))
+            rows = inputs.computed(rows)
         if not self._sets:
-            return plan.Aggregation(rows, self._keys, self._calls, self.columns)
-        first, *more = _keys_of_sets(self._keys, self._sets)
-        return plan.Aggregation(rows, first, self._calls, self.columns, tuple(more))
+            return plan.Aggregation(rows, keys, calls, self.columns)
+        first, *more = _keys_of_sets(keys, self._sets)
+        return plan.Aggregation(rows, first, calls, self.columns, tuple(more))
 
     def of_group(self, expression: Expression) -> Expression:
         """The expression for a row of the aggregation. Raises `GroupingError` if it uses other columns."""

@@ -253,7 +253,7 @@ class QueryPlanner:
         binder = self.binder(scope, None)
         binder.allow_windows(select.windows)
         outputs = [output for item in select.items for output in outputs_of(item, scope, binder)]
-        outputs = with_own_keys(select, outputs, scope) if select.grouping_sets else outputs
+        outputs = with_own_keys(select, outputs, scope)
         width = len(outputs)
         outputs += key_outputs(locks)
         pending = binder.take_pending(remember=True)
@@ -338,8 +338,11 @@ class QueryPlanner:
             node = with_subqueries(node, needed)
         if select.distinct and not distinct_on:
             return self._distinct(with_subqueries(node, pending), outputs, keys, query)
-        if not distinct_on and any(is_volatile(key.value) for key in keys):
-            return self._sorted_output(with_subqueries(node, pending), outputs, keys, query)
+        volatile = [value for value in (*distinct_on, *(key.value for key in keys)) if is_volatile(value)]
+        if volatile and (
+            not distinct_on or any(each in (*distinct_on, *(o.value for o in outputs)) for each in volatile)
+        ):
+            return self._sorted_output(with_subqueries(node, pending), chosen, query)
         if keys:
             needed, pending = parted(pending, columns_of(key.value for key in keys))
             node = plan.Sort(with_subqueries(node, needed), keys)
@@ -440,28 +443,34 @@ class QueryPlanner:
             parts.append(None if part is None else binder.of_type(part, BIGINT, word, CastLevel.ASSIGNMENT))
             pending += binder.take_pending()
         ties = [key.value for key in keys] if query.with_ties else []
-        return limited(node, parts[0], parts[1], pending, ties)
+        return limited(node, parts[0], parts[1], pending, ties, self._ids)
 
     def _projected(self, node: plan.QueryNode, outputs: Sequence[Output]) -> plan.Project:
         columns = tuple(output.column(self._ids) for output in outputs)
         return plan.Project(node, tuple(output.value for output in outputs), columns)
 
-    def _sorted_output(
-        self, node: plan.QueryNode, outputs: Sequence[Output], keys: Sequence[plan.SortKey], query: ast.Query
-    ) -> plan.QueryNode:
+    def _sorted_output(self, node: plan.QueryNode, chosen: Selection, query: ast.Query) -> plan.QueryNode:
         """Computes the select list and the keys before sorting.
 
         So a volatile expression, as in `ORDER BY random()`, is computed once for each row.
         """
-        values = [without_order(key.value) for key in keys]
-        extra = [value for value in values if not any(value is output.value for output in outputs)]
+        outputs, values = chosen.outputs, [without_order(key.value) for key in chosen.keys]
+        named = (*values, *chosen.distinct_on)
+        extra = dict.fromkeys(value for value in named if not any(value == output.value for output in outputs))
         computed = self._projected(node, [*outputs, *(Output("?column?", value) for value in extra)])
         columns = list(zip(computed.values, computed.columns, strict=True))
-        sorted_keys = tuple(
-            _by_column(key, next(column for each, column in columns if each is value))
-            for key, value in zip(keys, values, strict=True)
-        )
-        limited = self._limited(plan.Sort(computed, sorted_keys), query, sorted_keys)
+
+        def column_of(value: Expression) -> PlanColumn:
+            """`ORDER BY 2` means the second output, even if the first is equal."""
+            equal = [(each, column) for each, column in columns if each == value]
+            return next((column for each, column in equal if each is value), equal[0][1])
+
+        keys = tuple(_by_column(key, column_of(value)) for key, value in zip(chosen.keys, values, strict=True))
+        rows: plan.QueryNode = plan.Sort(computed, keys) if keys else computed
+        if chosen.distinct_on:
+            _check_order(chosen.distinct_on, chosen.keys, query)
+            rows = plan.FirstOfEach(rows, tuple(ColumnValue(column_of(value)) for value in chosen.distinct_on))
+        limited = self._limited(rows, query, keys)
         selected = computed.columns[: len(outputs)]
         return plan.Project(limited, tuple(map(ColumnValue, selected)), selected)
 

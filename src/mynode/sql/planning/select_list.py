@@ -26,7 +26,19 @@ from mynode.sql.binding.twins import Twins
 from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColumn, SortKey, columns_in, is_nullable
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    Call,
+    ColumnValue,
+    Expression,
+    PlanColumn,
+    SortKey,
+    WindowCall,
+    columns_in,
+    is_nullable,
+    is_volatile,
+    rewrite,
+)
 from mynode.sql.plan.result import NO_ORIGIN
 from mynode.sql.planning.grouping import aggregate_calls
 from mynode.sql.planning.windows import window_calls
@@ -138,12 +150,27 @@ def ordered_by(node: ast.Expression, outputs: Sequence[Output], binder: Binder, 
     if selected is not None:
         return selected
     value = binder.value(node)
-    same = next((output.value for output in outputs if output.value == value), value)  # `random()` is computed once
+    if is_volatile(value):  # As in PostgreSQL, it means an output that is written alike, and is computed once.
+        wanted = _as_written(value)
+        same = next((output.value for output in outputs if _as_written(output.value) == wanted), value)
+    else:
+        same = next((output.value for output in outputs if output.value == value), value)
     return same if same is value or whole_type(same) == whole_type(value) else value
 
 
+def _as_written(value: Expression) -> Expression:
+    return rewrite(
+        value, lambda part: replace(part, occurrence=0) if isinstance(part, (AggregateCall, WindowCall)) else None
+    )
+
+
 def with_own_keys(select: ast.Select, outputs: Sequence[Output], scope: Scope) -> list[Output]:
-    """For grouping sets: equal outputs are different keys if GROUP BY names them by their aliases or positions."""
+    """Equal outputs are different keys if GROUP BY names them by their aliases or positions.
+
+    That shows in grouping sets, and if they are volatile.
+    """
+    if not (select.grouping_sets or (select.group_by and any(is_volatile(each.value) for each in outputs))):
+        return list(outputs)
     named: set[int] = set()
     for item in select.group_by:
         if isinstance(item, ast.IntegerLiteral):

@@ -27,6 +27,7 @@ from itertools import islice
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.normalize.outer_to_inner import is_null_without
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import change_expressions
@@ -140,4 +141,9 @@ def _are_short(values: _Values, columns: Iterable[PlanColumn]) -> bool:
 
 
 def _with(values: _Values, expression: Expression) -> Expression:
-    return substitute(expression, lambda part: values.get(part.column) if isinstance(part, ColumnValue) else None)
+    """The expression with the values in place of their columns. They may be constants, so it is folded again."""
+    if type(expression) is ColumnValue:
+        return values.get(expression.column, expression)
+    return folded(
+        substitute(expression, lambda part: values.get(part.column) if isinstance(part, ColumnValue) else None)
+    )

@@ -36,6 +36,7 @@ from mynode.sql.functions.row_locks import LOCK_PAGE
 from mynode.sql.optimizer.comparisons import comparison, equated_sides
 from mynode.sql.optimizer.normalize.barriers import admitted, guards_among
 from mynode.sql.optimizer.normalize.condition_order import in_order
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.normalize.implied_conditions import compared, factored, implied
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import replaced, would_swell
@@ -149,7 +150,7 @@ def _filtered_below(
         if changed is None or is_volatile(changed):
             staying.append(part)
         else:
-            below.append(changed)
+            below += conjuncts(folded(changed))
     if not below:
         return _filter_above(node, staying)
     return _filter_above(replace(node, input=filtered(node.input, below)), staying)
@@ -209,5 +210,9 @@ def _on_each_side(condition: Expression, join: plan.Join) -> list[Expression]:
 
 
 def _filter_above(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.QueryNode:
-    condition = conjunction(tuple(in_order(conditions)))
+    condition = conjunction(tuple(in_order([part for part in conditions if not _is_true(part)])))
     return node if condition is None else plan.Filter(node, condition)
+
+
+def _is_true(condition: Expression) -> bool:
+    return isinstance(condition, Constant) and condition.value is True

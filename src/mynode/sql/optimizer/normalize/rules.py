@@ -21,13 +21,13 @@ from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
 from mynode.sql.optimizer.normalize.rule import apply_rules
 
 RULES: Final = (
-    pull_up_projections,
     fold_constants,
+    prune_columns,  # An unused value could keep its projection from moving.
+    pull_up_projections,
     or_to_in,
     outer_to_inner,
     push_down_filters,
     drop_empty,
-    prune_columns,
     group_twice,
     join_arrays,
 )
