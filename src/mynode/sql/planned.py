@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import nullcontext, suppress
+from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache, partial
-from typing import Final, NamedTuple, TypeAlias, get_args
+from typing import Final, TypeAlias, get_args
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
@@ -42,7 +42,7 @@ from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
 from mynode.sql.functions.sequences import calls_sequence
-from mynode.sql.optimizer import array_parameters, index_constants, with_queries
+from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.bets import can_restart
 from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
@@ -137,18 +137,6 @@ class Planned(Frozen):
     runs_in_portions: bool
 
 
-class _Candidate(NamedTuple):
-    """A statement's plan before the optimizer (`bound`) and after it (`node`). See also `routines.inline`."""
-
-    tables: TableNames
-    bound: plan.Plan
-    inlined: tuple[Routine, ...]
-    gone: frozenset[int]
-    knowledge: Knowledge
-    node: plan.Plan
-    could_copy_all: bool
-
-
 def plan_statement(
     parsed: ParsedStatement,
     catalog: Catalog,
@@ -163,14 +151,15 @@ def plan_statement(
     searched: set[RelationKey] = set()
     must_convert = _defines(parsed) and bool(catalog.older_records())
 
-    def candidate(*, copies_all: bool) -> _Candidate:
+    token, searching = CALLED.set(calls), SEARCHED.set(searched)
+    try:
         tables = TableNames(catalog)
         tables.may_name_ctid = mentions_ctid(parsed.text)
-        planner = Planner(tables, parameters.unbound() if copies_all else parameters, copies_all=copies_all)
+        planner = Planner(tables, parameters)
         with binding(parsed.text) if parsed.is_bound else nullcontext():
             bound = older_definitions.converting_first(parsed) if must_convert else planner.statement(parsed.ast)
         inlined, gone = tuple[Routine, ...](), frozenset[int]()
-        if planner.uses.planned_once:
+        if planner.uses.shared:
             bound = change_top(bound, planner.uses.with_plans)
         # `set_config` can change the role or the search path with which a body must be bound.
         if any(routine.language == "sql" for routine, _ in calls) and "set_config" not in parsed.text.lower():
@@ -182,16 +171,6 @@ def plan_statement(
         calls_writers = any(routine.volatility == "v" and routine.id not in gone for routine, _ in calls)
         knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound, calls_writers=calls_writers)
         node = _optimized(bound, tables, knowledge, without_rule)
-        return _Candidate(tables, bound, inlined, gone, knowledge, node, planner.uses.could_copy_all)
-
-    token, searching = CALLED.set(calls), SEARCHED.set(searched)
-    try:
-        chosen = candidate(copies_all=False)
-        if chosen.could_copy_all and with_queries.has_narrow_use(chosen.node):
-            with suppress(StatementTooComplexError, RecursionError):  # The copies can exceed a limit.
-                whole = candidate(copies_all=True)
-                chosen = chosen if with_queries.sharing_pays(chosen.node, whole.node) else whole
-        tables, bound, inlined, gone, knowledge, node, _ = chosen
         text = " ".join((parsed.text, *(routine.code for routine in inlined)))  # for a quick look at its words
         new_builder = partial(
             Builder,

@@ -89,12 +89,6 @@ class ParameterTypes:
         self.casts: list[Call] = []
         """The casts that may have a parameter as their operand; see `execution.literal_casts`."""
 
-    def unbound(self) -> ParameterTypes:
-        """The types as they were declared, to bind the same statement again. Its casts are noted here too."""
-        again = ParameterTypes(self._declared, self.variables, self._values, self.user_casts)
-        again.casts = self.casts
-        return again
-
     def use(self, number: int) -> SqlType:
         """Note that the parameter is used. Returns its type so far."""
         self.count = max(self.count, number)

@@ -169,12 +169,14 @@ class QueryBuilder:
                 offer = cache(lambda: vectors.with_query(node.key, query, self))
                 return with_queries.offering(node.key, offer, built[node.input])
             case physical.With():
-                kept = with_queries.WithQuery(node.query.columns, with_queries.shared(built[node.query], node.key, ()))
-                return with_queries.offering(node.key, lambda: kept, built[node.input])
+                kept = with_queries.WithQuery(
+                    node.query.columns, with_queries.shared(built[node.query], node.key, node.run_id)
+                )
+                return with_queries.offering(node.key, lambda: kept, built[node.input], node.run_id)
             case physical.WithScan():
                 return with_queries.scanned(node)
             case physical.Materialize():
-                return with_queries.shared(built[node.input], node.key, node.outer)
+                return with_queries.shared(built[node.input], node.key, None)
             case physical.Append():
                 return node.partitions.operator(
                     lambda own, table: self.for_partition(table).query(node.plan_of(own)),

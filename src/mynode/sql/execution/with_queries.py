@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator, Sequence
+from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
+from itertools import count
 from operator import itemgetter
-from typing import Any
+from typing import Any, Final
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
@@ -15,21 +16,22 @@ from mynode.sql.execution.context import Batches, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.physical import nodes as physical
 from mynode.sql.plan.expressions import PlanColumn
-from mynode.values.compare import exact
 from mynode.values.types import Row
+
+_MARKS: Final = count()
 
 
 @dataclass(slots=True)
 class _Run[T]:
-    """The shared run for one outer row.
+    """One run of the query, which its readers share.
 
     Attributes:
-        outer: the values of the outer row that the query uses.
+        mark: for a correlated query, the value of `plan.With.run`.
         rows: the rows returned so far.
         users: its readers, plus one as long as it is the newest run.
     """
 
-    outer: list[Hashable]
+    mark: object
     batches: Iterator[list[T]]
     rows: Spool[T]
     users: int = 1
@@ -68,29 +70,29 @@ class _Newest(Frozen):
 
 def shared[T](
     source: Callable[[ExecutionContext], Iterator[list[T]]],
-    key: Hashable | None,
-    outer: Sequence[int],
+    key: Hashable,
+    run_id: int | None,
     new_spool: Callable[[Memory], Spool[T]] = Spool,
     at_once: int = ROWS_PER_BATCH,
 ) -> Callable[[ExecutionContext], Iterator[list[T]]]:
-    """The rows of the source, which runs once for all operators with this key, or once for each outer row.
+    """The rows of the source, which runs once for all operators with this key.
 
     Args:
-        outer: the ids of the outer columns that the source uses.
+        run_id: for a correlated source, the id of `plan.With.run`. It runs again whenever that value is new.
         new_spool, at_once: for a source whose "rows" are whole batches of vectors.
     """
-    token = object() if key is None else (shared, key)
+    token = shared, key
 
     def run(context: ExecutionContext) -> Iterator[list[T]]:
-        values = [exact(context.outer[column]) for column in outer]
+        mark = None if run_id is None else context.outer[run_id]
         known: _Run[T] | None = context.kept.get(token)
-        if known is None or known.outer != values:
+        if known is None or known.mark != mark:
             batches = source(context.before_statement())  # This can raise already.
             if known is None:
                 context.held.append(_Newest(context.kept, token))
             else:
                 known.leave()
-            known = context.kept[token] = _Run(values, batches, new_spool(context.memory))
+            known = context.kept[token] = _Run(mark, batches, new_spool(context.memory))
         rows_read = 0
         known.users += 1
         try:
@@ -119,12 +121,18 @@ class WithQuery(Frozen):
     vectors: Callable[[ExecutionContext], Iterator[Any]] | None = None
 
 
-def offering(key: int, query: Callable[[], WithQuery], source: Batches) -> Batches:
-    """The rows of the source, which can use the query."""
+def offering(key: int, query: Callable[[], WithQuery], source: Batches, run_id: int | None = None) -> Batches:
+    """The rows of the source, which can use the query. With a `run_id`, each start begins a new run of the query."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         context.kept[WithQuery, key] = query
-        return source(context)
+        return source(context) if run_id is None else marked(context, run_id)
+
+    def marked(context: ExecutionContext, column: int) -> Iterator[list[Row]]:
+        mark = context.outer[column] = next(_MARKS)
+        for batch in source(context):
+            yield batch
+            context.outer[column] = mark  # The consumer may have started this node again in the meantime.
 
     return run
 

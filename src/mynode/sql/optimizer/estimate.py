@@ -113,7 +113,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return min(estimated_rows(node.input), max(most, 0))
         case plan.Limit(limit=limit) if limit is not None and not isinstance(limit, Constant):
             return min(estimated_rows(node.input), PAGE_ROWS)
-        case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Shared() | plan.Barrier():
+        case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Barrier():
             return estimated_rows(node.input)
         case plan.Distinct():
             return _groups(tuple(map(ColumnValue, node.columns)), node.input, 1)
@@ -458,7 +458,7 @@ def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> f
                 return different_values(key, node.input)
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():
                 waiting.append(node.input)
-            case plan.Shared() | plan.Barrier() | plan.TiedLimit() | plan.FirstOfEach():
+            case plan.Barrier() | plan.TiedLimit() | plan.FirstOfEach():
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right)

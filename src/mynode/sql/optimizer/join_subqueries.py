@@ -33,7 +33,8 @@ from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.optimizer import uncorrelate
 from mynode.sql.optimizer.comparisons import equated, equated_sides
-from mynode.sql.optimizer.rewriting import merged_projections
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.rewriting import materialized, merged_projections
 from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.expressions import (
     Call,
@@ -136,7 +137,9 @@ def _join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     if is_volatile_plan(node.subquery) and (is_correlated or not only_locks(node.subquery)):
         if negated or outer_columns(node.subquery):
             return None
-        node = replace(node, subquery=plan.Shared(node.subquery, -node.column.id))  # Later rules leave it whole.
+        node = replace(
+            node, subquery=materialized(node.subquery, estimated_rows(node.subquery))
+        )  # Later rules leave it whole.
     tests: tuple[Expression, ...] = ()
     source = only_existence(node.subquery)
     if isinstance(node.question, plan.AnyMatch):

@@ -20,7 +20,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.rewriting import change_inputs
+from mynode.sql.optimizer.rewriting import change_inputs, materialized
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
 _FEW_ROWS: Final = 1_000
@@ -37,16 +37,16 @@ def keep_results(node: plan.QueryNode) -> plan.QueryNode:
 
 
 def _called_once(node: plan.QueryNode) -> plan.QueryNode:
-    if isinstance(node, plan.Shared) and not outer_columns(node):
+    if isinstance(node, plan.With) and not node.name:
         return node
     runs_once = isinstance(node, plan.FunctionRows) and node.runs_once
-    return plan.Shared(node, None) if runs_once else change_inputs(node, _called_once)
+    return materialized(node, estimated_rows(node)) if runs_once else change_inputs(node, _called_once)
 
 
 def _kept(node: plan.QueryNode) -> plan.QueryNode:
     """Keeps the results in a plan that runs many times, except where another operator keeps them already."""
     match node:
-        case plan.Shared() | plan.Filter(kept=True):
+        case plan.With(name="") | plan.Filter(kept=True):
             return node
         case plan.Apply():
             return replace(node, input=_kept(node.input))
@@ -54,8 +54,8 @@ def _kept(node: plan.QueryNode) -> plan.QueryNode:
             return replace(node, left=_kept(node.left))
         case plan.Aggregation() | plan.Distinct() | plan.FirstOfEach() | plan.Limit():
             if not outer_columns(node) and not is_volatile_plan(node):
-                return plan.Shared(node, None)
+                return materialized(node, estimated_rows(node))
         case plan.Filter(input=plan.Scan(path=None, is_locked=False, key=None)) if not outer_columns(node):
             if estimated_rows(node) <= _FEW_ROWS and not is_volatile_plan(node):
-                return plan.Shared(node, None)
+                return materialized(node, estimated_rows(node))
     return change_inputs(node, _kept)

@@ -22,7 +22,6 @@ from mynode.sql.optimizer.normalize.barriers import with_guards
 from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import RULES, normalize
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_query
-from mynode.sql.optimizer.share_results import share_results
 from mynode.sql.plan.knowledge import Knowledge
 
 ALL_RULES: Final = (*RULES, *node_rules.UNNEST, *node_rules.PATHS, keep_results)
@@ -37,19 +36,20 @@ def optimize(statement: plan.Plan, knowledge: Knowledge, without: Rule | None = 
         without: a rule to leave out, for tests.
     """
 
-    def stages(query: plan.QueryNode) -> plan.QueryNode:
-        query = normalize(query, without)
-        query = rewrite_query(query, note_knowledge(knowledge))
+    def normalized(query: plan.QueryNode) -> plan.QueryNode:
+        return rewrite_query(normalize(query, without), note_knowledge(knowledge))
+
+    def with_paths(query: plan.QueryNode) -> plan.QueryNode:
         query = node_rules.unnest(query, without)
         query = node_rules.choose_paths(query, knowledge, without)
         return rewrite_query(query, *([] if without is keep_results else [keep_results]), with_guards)
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
-        top = with_queries.in_parts(top, stages)
+        top = with_queries.in_parts(top, normalized, with_paths)
         return node_rules.after_paths(top if without is prune_columns else narrow_rows(top), knowledge)
 
     can_restart = knowledge.can_restart
     with memo():
-        statement = share_results(change_top(statement, optimized))
+        statement = change_top(statement, optimized)
     knowledge.can_restart = can_restart
     return statement

@@ -28,7 +28,7 @@ from mynode.sql.optimizer.costs import PAIRED, UNEVEN
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.join_aggregates import fails_for_no_row, without_lookups
 from mynode.sql.optimizer.normalize.push_down_filters import tells_equals_apart
-from mynode.sql.optimizer.rewriting import change_expressions, change_inputs, column_for, rewrite_query
+from mynode.sql.optimizer.rewriting import change_expressions, change_inputs, column_for, materialized, rewrite_query
 from mynode.sql.optimizer.trial import final_cost
 from mynode.sql.optimizer.uncorrelate import uncorrelated
 from mynode.sql.optimizer.use_index import use_index
@@ -126,7 +126,7 @@ def _once(node: plan.QueryNode) -> plan.Filter | None:
             return None
     if outer_columns(rows) or set(rows.columns) != set(node.columns) or _can_fail(rows, found[1][0]):
         return None
-    return plan.Filter(plan.Shared(rewrite_query(rows, use_index), None), condition)
+    return plan.Filter(materialized(rewrite_query(rows, use_index), estimated_rows(rows)), condition)
 
 
 def _can_fail(rows: plan.QueryNode, first_test: Expression) -> bool:

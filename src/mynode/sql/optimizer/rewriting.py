@@ -43,9 +43,10 @@ def new_column(name: str, type_: SqlType, *, nullable: bool) -> PlanColumn:
     return PlanColumn(next(_new_ids), name, type_, nullable)
 
 
-def new_key() -> int:
-    """A key for a `Shared` or a `With` that no other has."""
-    return next(_new_ids)
+def materialized(node: plan.QueryNode, rows: float) -> plan.With:
+    """The node's rows, computed only once for the statement. It has about so many, and uses no outer row."""
+    scan = plan.WithScan("", next(_new_ids), node.columns, tuple(column.id for column in node.columns), rows)
+    return plan.With(scan, "", scan.key, node, is_materialized=False)
 
 
 def column_for(value: Expression) -> PlanColumn:
@@ -235,7 +236,7 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             changed, query = change(node.input), change(node.query)
             is_same = changed is node.input and query is node.query
             return node if is_same else replace(node, input=changed, query=query)
-        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach():
+        case plan.Windowed() | plan.Distinct() | plan.Barrier() | plan.FirstOfEach():
             changed = change(node.input)
             return node if changed is node.input else replace(node, input=changed)
     assert_never(node)
@@ -291,7 +292,7 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
         case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
             return node
-        case plan.SetOperation() | plan.Recursion() | plan.Shared() | plan.Barrier() | plan.With() | plan.WithScan():
+        case plan.SetOperation() | plan.Recursion() | plan.Barrier() | plan.With() | plan.WithScan():
             return node
     assert_never(node)
 

@@ -97,7 +97,7 @@ def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Sca
                 return origin(node.values[node.columns.index(column)], (node.input,))
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():
                 waiting.append(node.input)
-            case plan.Shared() | plan.Barrier() | plan.TiedLimit() | plan.FirstOfEach():
+            case plan.Barrier() | plan.TiedLimit() | plan.FirstOfEach():
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right) if node.kind is plan.JoinKind.INNER else (node.left,)

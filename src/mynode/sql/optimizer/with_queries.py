@@ -1,92 +1,111 @@
-"""Optimizes the WITH queries that are planned only once (`planning.with_uses`), each by itself.
+"""Optimizes the WITH queries whose uses share their rows (`planning.with_uses`).
 
-They use no outer row, so they can move to the top, where the rules do not meet them. Their uses learn about how many
-rows they have.
+A query that uses no outer row runs once for the statement. So it moves to the top, and passes the stages by itself:
+
+1. From the last query to the first, each is normalized. If all its uses have conditions, it first gets their OR.
+2. From the first to the last, each gets its paths, and its uses learn about how many rows it has.
+
+A correlated query stays where it is, and gets a `With.run`.
 """
 
 from __future__ import annotations
 
+from collections import defaultdict
 from dataclasses import replace
 from graphlib import TopologicalSorter
-from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.costs import READ, RUN, cost_of
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.rewriting import Rule, new_key, rewrite_query, tops_of
-from mynode.sql.plan.expressions import ColumnValue, conjuncts
-from mynode.sql.plan.parts import inputs, looked_up, nodes, table_scans, with_scans
+from mynode.sql.optimizer.rewriting import Rule, change_inputs, new_column, replaced, rewrite_query
+from mynode.sql.plan.effects import is_safe
+from mynode.sql.plan.expressions import (
+    ColumnValue,
+    Expression,
+    Or,
+    OuterValue,
+    PlanColumn,
+    conjunction,
+    outer_columns_of,
+)
+from mynode.sql.plan.parts import expressions, filter_conditions, inputs, nodes, outer_columns, table_scans, with_scans
+from mynode.values.types import RECORD
 
-_LEAST_SAVED: Final = 500 * RUN
-"""Copies win a close call: the rows that their conditions reject early can cause no errors and fewer conflicts."""
 
+def in_parts(top: plan.QueryNode, normalized: Rule, with_paths: Rule) -> plan.QueryNode:
+    """The whole query, after both functions have been applied to each shared query, and to the rest."""
+    if plan.With not in map(type, nodes(top)):
+        return with_paths(normalized(top))
+    shared: dict[int, plan.With] = {}
+    top = normalized(_detached(top, shared, {}, normalized))
+    uses = {key: {each.key for each in with_scans(node.query)} & shared.keys() for key, node in shared.items()}
+    keys = list(TopologicalSorter(uses).static_order())
+    tests: defaultdict[int, list[Expression | None]] = defaultdict(list)
+    _note_tests(top, shared, tests)
+    for key in reversed(keys):
+        shared[key] = replace(shared[key], query=normalized(_for_uses(shared[key], tests[key])))
+        _note_tests(shared[key].query, shared, tests)
 
-def in_parts(top: plan.QueryNode, optimized: Rule) -> plan.QueryNode:
-    """The whole plan, after `optimized` has been applied to the query of each `With`, and to the rest."""
-    queries: dict[int, plan.With] = {}
-    scans: dict[int, plan.WithScan] = {}
     above: list[plan.With | plan.InitPlan] = []
-
-    def detached(node: plan.QueryNode) -> plan.QueryNode:
-        if not isinstance(node, plan.With):
-            return node
-        queries[node.key] = node
-        return node.input
+    sizes: dict[int, tuple[float, float]] = {}
 
     def informed(node: plan.QueryNode) -> plan.QueryNode:
-        if not isinstance(node, plan.WithScan):
+        if not isinstance(node, plan.WithScan) or node.key not in sizes:
             return node
-        return replace(scans[node.key], columns=node.columns, picked=node.picked)
+        return replace(node, rows=sizes[node.key][0], scanned=sizes[node.key][1])
 
-    if plan.With not in map(type, nodes(top)):
-        return optimized(top)
-    top = rewrite_query(top, detached)
-    uses = {key: [each.key for each in with_scans(node.query)] for key, node in queries.items()}
-    for key in TopologicalSorter(uses).static_order():
-        node = queries[key]
-        rows = optimized(rewrite_query(node.query, informed))
+    for key in keys:
+        rows = with_paths(rewrite_query(shared[key].query, informed))
         while isinstance(rows, plan.InitPlan):  # Only a top node with a vector form can keep its rows as vectors.
             above.append(rows)
             rows = rows.input
-        # Other parts of the statement, such as RETURNING, have their own `With`, which may keep other columns.
-        own_key = key if node.runs_once else new_key()
-        above.append(replace(node, key=own_key, query=rows))
-        scans[key] = plan.WithScan(node.name, own_key, (), (), estimated_rows(rows), _most_scanned(rows))
-    top = optimized(rewrite_query(top, informed))
+        above.append(replace(shared[key], query=rows))
+        sizes[key] = estimated_rows(rows), _most_scanned(rows)
+    top = with_paths(rewrite_query(top, informed))
     for each in reversed(above):
         top = replace(each, input=top)
     return top
 
 
-def has_narrow_use(optimized: plan.Plan) -> bool:
-    """Whether some `WithScan` is asked for only a part of its rows. A copy of its query might find them by an index."""
-    return any(_narrows(node) for top in tops_of(optimized) for node in nodes(top))
+def _detached(
+    node: plan.QueryNode, shared: dict[int, plan.With], runs: dict[int, tuple[OuterValue, float]], normalized: Rule
+) -> plan.QueryNode:
+    """The node without the queries that run only once, which go to `shared`. `runs` is for the correlated ones."""
+    while isinstance(node, plan.With):
+        query = _detached(node.query, shared, runs, normalized)
+        if outer_columns(query) - _returned_by_changes(query):
+            run = new_column(node.name, RECORD, nullable=False)
+            runs[node.key] = OuterValue(run), estimated_rows(normalized(query))
+            return replace(node, input=_detached(node.input, shared, runs, normalized), query=query, run=run)
+        shared[node.key], node = replace(node, query=query), node.input
+    if isinstance(node, plan.WithScan) and node.key in runs:
+        return replace(node, run=runs[node.key][0], rows=runs[node.key][1])
+    return change_inputs(node, lambda below: _detached(below, shared, runs, normalized))
 
 
-def _narrows(node: plan.QueryNode) -> bool:
-    match node:
-        case plan.Filter(input=plan.WithScan()):
-            return any(isinstance(test.operand, ColumnValue) for test in comparisons(conjuncts(node.condition)))
-        case plan.Join() if node.keys:
-            small, large = sorted(inputs(node), key=estimated_rows)
-            return any(estimated_rows(small) * RUN < scan.rows * READ for scan in with_scans(large))
-        case plan.Sort() if node.first is not None:
-            return bool(with_scans(node))
-    return False
+def _returned_by_changes(query: plan.QueryNode) -> set[PlanColumn]:
+    """The outer values that hold the RETURNING of a change in a WITH. They are the same for the whole statement."""
+    sources = (each for each in nodes(query) if isinstance(each, plan.FunctionRows))
+    return outer_columns_of(
+        value for each in sources if each.functions[0].name == plan.RETURNED_ROWS for value in expressions(each)
+    )
 
 
-def sharing_pays(shared: plan.Plan, copied: plan.Plan) -> bool:
-    """Whether the first of two optimized plans for a statement is noticeably cheaper."""
-    tops = tops_of(shared)
-    if any(_is_quadratic(node) for top in tops for node in nodes(top)):
-        return False
-    return sum(map(cost_of, tops)) + _LEAST_SAVED < sum(map(cost_of, tops_of(copied)))
+def _note_tests(top: plan.QueryNode, shared: dict[int, plan.With], tests: dict[int, list[Expression | None]]) -> None:
+    """For each use of a shared query, note the condition that its rows must pass, in the columns of that query."""
+    for above, below in ((top, top), *((node, each) for node in nodes(top) for each in inputs(node))):
+        if isinstance(below, plan.WithScan) and below.key in shared:
+            by_id = {column.id: ColumnValue(column) for column in shared[below.key].query.columns}
+            usable = (part for part in filter_conditions(above) if is_safe(part) and not outer_columns_of((part,)))
+            test = conjunction(tuple(usable))
+            tests[below.key].append(test and replaced(test, below.columns, map(by_id.__getitem__, below.picked)))
 
 
-def _is_quadratic(node: plan.QueryNode) -> bool:
-    """Whether it tests all shared rows for each outer row. The estimates cannot know how few are in such a range."""
-    return isinstance(node, plan.Filter) and node.kept and _narrows(node) and not looked_up(node.condition)[0]
+def _for_uses(node: plan.With, tests: list[Expression | None]) -> plan.QueryNode:
+    """The query without the rows that all its uses reject."""
+    different = tuple(dict.fromkeys(filter(None, tests)))
+    if node.is_materialized or not different or None in tests:
+        return node.query
+    return plan.Filter(node.query, Or(different) if len(different) > 1 else different[0])
 
 
 def _most_scanned(query: plan.QueryNode) -> float:

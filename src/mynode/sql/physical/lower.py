@@ -170,14 +170,21 @@ class Lowering:
                 return self._apply(node, demand, below[0], below[1])
             case plan.InitPlan():
                 return physical.InitPlan(node, below[0], below[1], node.function, node.outer)
+            case plan.With(name=""):
+                return physical.Materialize(node, below[1], node.key)
             case plan.With():
-                keeps_vectors = isinstance(below[1], physical.ToRows) and not node.runs_once
-                return physical.With(node, below[0], below[1], node.name, node.key, keeps_vectors)
+                keeps_vectors = isinstance(below[1], physical.ToRows) and not (node.is_materialized or node.run)
+                return physical.With(
+                    node,
+                    below[0],
+                    below[1],
+                    node.name,
+                    node.key,
+                    keeps_vectors,
+                    None if node.run is None else node.run.id,
+                )
             case plan.WithScan():
                 return physical.WithScan(node, node.name, node.key, node.picked)
-            case plan.Shared():
-                outer = tuple(sorted(column.id for column in outer_columns(node.input)))
-                return physical.Materialize(node, below[0], node.key, outer)
         assert_never(node)
 
     def _scan(self, node: plan.Scan, demand: Demand) -> RowNode:

@@ -306,11 +306,10 @@ class Recursion(Node):
 
 
 class Materialize(Node):
-    """See `plan.Shared`. It runs again when one of the `outer` columns, given by id, has a new value."""
+    """A `plan.With` without a name, whose only scan is its input. So it simply keeps the rows of the query."""
 
     input: RowNode
-    key: int | None
-    outer: tuple[int, ...]
+    key: int
 
 
 class With(Node):
@@ -321,6 +320,7 @@ class With(Node):
     name: str
     key: int
     keeps_vectors: bool
+    run_id: int | None
 
 
 class Apply(Node):

@@ -39,7 +39,7 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
             return node.input, node.result
         case plan.With():
             return node.input, node.query
-        case plan.Windowed() | plan.Distinct() | plan.Shared() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
+        case plan.Windowed() | plan.Distinct() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
             return (node.input,)
     assert_never(node)
 
@@ -83,9 +83,11 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
                 yield condition
         case plan.Apply(question=plan.AnyMatch(operands)):
             yield from operands
+        case plan.WithScan(run=run) if run is not None:
+            yield run
         case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
-        case plan.Recursion() | plan.Shared() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan():
+        case plan.Recursion() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan():
             return
 
 
@@ -266,9 +268,11 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
             return node.results
         case plan.Recursion():
             return (*node.columns, node.last)
+        case plan.With(run=PlanColumn() as run):
+            return (run,)
         case plan.Join() | plan.LookupJoin() | plan.Filter() | plan.Sort() | plan.Distinct() | plan.InitPlan():
             return ()
-        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Shared() | plan.Barrier() | plan.With():
+        case plan.Limit() | plan.TiedLimit() | plan.FirstOfEach() | plan.Barrier() | plan.With():
             return ()
     return node.columns
 

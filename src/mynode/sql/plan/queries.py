@@ -390,34 +390,25 @@ class Distinct(_SameColumns):
     """The rows without duplicates. Two NULLs count as equal here."""
 
 
-class Shared(_SameColumns):
-    """A WITH query that runs only once: `WITH x AS (SELECT random()) …`, or one that is MATERIALIZED.
-
-    The optimizer shares other results, too (`optimizer.share_results`).
-    Each use has a node with a plan of its own. Only the first one that is asked for rows runs.
-
-    Attributes:
-        key: the same for all uses; None for a result with only one use (see `optimizer.keep_results`).
-    """
-
-    key: int | None
-
-
 class With(_SameColumns):
-    """The rows of its input, whose `WithScan`s read a query that is planned only once (see `planning.with_uses`).
+    """The rows of its input, whose `WithScan`s share the rows of one run of a query, as far as they read them.
 
-    The query uses no outer row. Like a `Shared`, it runs once for all nodes with its key.
+    This is the only way in which a plan keeps rows for several readers: for a WITH query (`planning.with_uses`), and,
+    without a name, for a part of a loop that need not be repeated (`optimizer.keep_results`).
 
     Attributes:
-        runs_once: it is volatile or MATERIALIZED. Otherwise RETURNING, for example, may run it again for itself.
+        is_materialized: the query keeps all its rows and columns, whatever its scans need.
         is_read_whole: whether one of its scans reads all its rows.
+        run: if the query uses an outer row, it runs anew whenever this node starts. The `OuterValue` of this column
+            then tells the runs apart. Otherwise it runs once for all nodes with its key in the statement.
     """
 
     name: str
     key: int
     query: QueryNode
-    runs_once: bool
+    is_materialized: bool
     is_read_whole: bool = False
+    run: PlanColumn | None = None
 
 
 class WithScan(Frozen):
@@ -426,6 +417,7 @@ class WithScan(Frozen):
     Attributes:
         picked: for each column, the id of the query's column.
         rows, scanned: about how many rows the query has, and the most that one of its scans reads.
+        run: the value of `With.run`. So whatever reads a correlated query is correlated, too.
     """
 
     name: str
@@ -434,6 +426,7 @@ class WithScan(Frozen):
     picked: tuple[int, ...]
     rows: float = UNKNOWN_ROWS
     scanned: float = 0
+    run: Expression | None = None
 
 
 class Barrier(_SameColumns):
@@ -666,7 +659,6 @@ QueryNode: TypeAlias = (
     | Aggregation
     | Windowed
     | Distinct
-    | Shared
     | With
     | WithScan
     | Barrier

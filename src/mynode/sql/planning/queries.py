@@ -110,7 +110,7 @@ class QueryPlanner:
 
     def open_query(self, query: ast.Query) -> plan.QueryNode:
         """Like `query`, but leaves open column types (`open_types`) for an enclosing INSERT or UNION to decide."""
-        first = len(self._uses.planned_once)
+        first = len(self._uses.shared)
         return self._uses.with_plans(self.after_with(query.common_tables, query)._body(query), first)
 
     def binder(self, scope: Scope, aggregates_in: str | None) -> Binder:

@@ -1,17 +1,18 @@
-"""Gives each use of a WITH query its plan.
+"""Gives each use of a WITH query its plan: a copy of the query, or a scan of rows that all uses share.
 
-A use normally gets a plan of its own, so that its conditions can move into it. But if the query has such copies in it
-already, they would multiply: ten queries that each use the one before twice would need a thousand plans. So that query
-is planned once and runs once, as in PostgreSQL, and its uses only read its rows:
+    WITH c AS (...) SELECT ... FROM c, c AS d        With(c)
+                                                       Join(WithScan(c), WithScan(c))
+                                                       the plan of c
 
-    WITH ..., c AS (...) SELECT ... FROM c, c AS d        With(c)
-                                                            Join(WithScan(c), WithScan(c))
-                                                            the plan of c
+| the query                                                     | its uses                          |
+|---------------------------------------------------------------|-----------------------------------|
+| is volatile, or MATERIALIZED                                  | share                             |
+| is used once, or NOT MATERIALIZED                             | get copies                        |
+| only filters and joins rows, and has few copies in it         | get copies, which can use indexes |
+| is any other, such as one with GROUP BY or LIMIT              | share                             |
 
-If a use wants only some of these rows, the engine also plans the statement with copies, and compares the costs.
-
-All uses must get the same rows. But copies with different plans can break ties differently, as for a LIMIT. So such a
-query counts as MATERIALIZED if it has several uses.
+Only the third line differs from PostgreSQL. Copies of such a query return the same rows whatever their plans are,
+which a LIMIT with ties would not.
 """
 
 from __future__ import annotations
@@ -19,50 +20,39 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import replace
-from itertools import chain, repeat
-from typing import Final, TypeAlias
+from typing import Final
 
 from mynode.base.limits import MAX_WITH_USES
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.plan.parts import calls_volatile, inputs, nodes, outer_columns, with_scans
+from mynode.sql.plan.effects import plan_is_volatile
+from mynode.sql.plan.parts import inputs, nodes, outer_columns, with_scans
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.ast.windows import FrameMode
 
-NewPlan: TypeAlias = Callable[[], plan.QueryNode]
+type NewPlan = Callable[[], plan.QueryNode]
 
 _MOST_COPIES: Final = 6
-"""A query with more copies in its plan is not copied itself."""
-_MOST_SPARED: Final = 64
-"""So many further uses take about a second to plan."""
-_BY_POSITION: Final = ("row_number", "ntile", "lag", "lead", "first_value", "last_value", "nth_value")
+"""Without a bound, ten queries that each use the one before twice would need a thousand plans."""
+_CONDENSING: Final = (
+    plan.Aggregation, plan.Distinct, plan.FirstOfEach, plan.Windowed, plan.Limit, plan.TiedLimit, plan.Recursion,
+)  # fmt: skip
 
 
 class WithUses:
     """The uses of WITH queries and views in one statement.
 
-    Args:
-        copies_all: give each use a plan of its own, however many there are.
-
     Attributes:
-        planned_once: the queries that are not copied, each after those that it uses. Their `input` is not set yet.
+        shared: the queries that are not copied, each after those that it uses. Their `input` is not set yet.
     """
 
-    __slots__ = ("_copies", "_copies_all", "_count", "_ids", "_names", "_spared", "planned_once")
+    __slots__ = ("_copies", "_count", "_ids", "_names", "shared")
 
-    def __init__(self, ids: ColumnIds, *, copies_all: bool = False) -> None:
+    def __init__(self, ids: ColumnIds) -> None:
         self._ids = ids
-        self._copies_all = copies_all
-        self._count = self._copies = self._spared = 0
-        """`_spared` is how much higher `_count` would be with `copies_all`."""
+        self._count = self._copies = 0
         self._names: tuple[ast.Statement, Counter[str]] | None = None
-        self.planned_once: list[plan.With] = []
-
-    @property
-    def could_copy_all(self) -> bool:
-        """Whether some uses share a plan, although copies for all of them would not take long."""
-        return 0 < self._spared <= min(_MOST_SPARED, MAX_WITH_USES - self._count)
+        self.shared: list[plan.With] = []
 
     def count(self, position: int) -> None:
         """Count one more use. Raises `StatementTooComplexError` if there are too many."""
@@ -80,21 +70,19 @@ class WithUses:
         The query is planned at once, so that its errors are found even if nobody uses it.
         """
         self.count(table.position)
-        before, uses_before = self._copies, self._count + self._spared
-        key, first = self._ids.id(), new_plan()
-        must_agree = table.materialized is None and _breaks_ties(first) and self._is_reused(table, statement)
-        runs_once = table.materialized or must_agree or calls_volatile(first)
-        ready = [first]
+        before, first = self._copies, new_plan()
         copies, self._copies = self._copies - before, before  # They count where the plan is used.
-        may_share = copies > _MOST_COPIES and not self._copies_all and table.materialized is not False
-        if may_share and self._is_reused(table, statement) and not outer_columns(first):
-            planned = plan.With(first, table.name, key, first, runs_once=runs_once)
-            return self._shared(planned, self._count + self._spared - uses_before)
+        if table.materialized or plan_is_volatile(first):
+            return self._shared(table.name, first, is_materialized=True)
+        is_light = copies <= _MOST_COPIES and not _condenses(first)
+        if table.materialized is None and not is_light and self._is_reused(table, statement):
+            # The parts of a change, such as RETURNING, are optimized apart, and must agree on the rows.
+            return self._shared(table.name, first, is_materialized=not isinstance(statement, ast.Query))
+        ready = [first]
 
         def use() -> plan.QueryNode:
             self._copies += copies if ready else 1
-            rows = ready.pop() if ready else new_plan()
-            return plan.Shared(rows, key) if runs_once else rows
+            return ready.pop() if ready else new_plan()
 
         return use
 
@@ -104,44 +92,36 @@ class WithUses:
             self._names = statement, _names_in(statement)
         return self._names[1][table.name] - _names_in(table)[table.name] > 1
 
-    def _shared(self, planned: plan.With, inner_uses: int) -> NewPlan:
-        self.planned_once.append(planned)
-        picked = tuple(column.id for column in planned.query.columns)
-        spared = chain((0,), repeat(inner_uses))
-
-        def use() -> plan.QueryNode:
-            self._spared += next(spared)
-            columns = tuple(replace(column, id=self._ids.id()) for column in planned.query.columns)
-            return plan.WithScan(planned.name, planned.key, columns, picked)
-
-        return use
+    def _shared(self, name: str, query: plan.QueryNode, *, is_materialized: bool) -> NewPlan:
+        key, picked = self._ids.id(), tuple(column.id for column in query.columns)
+        self.shared.append(plan.With(query, name, key, query, is_materialized))
+        return lambda: plan.WithScan(
+            name, key, tuple(replace(each, id=self._ids.id()) for each in query.columns), picked
+        )
 
     def with_plans(self, node: plan.QueryNode, first: int = 0) -> plan.QueryNode:
-        """The node below a `With` for each query in `planned_once[first:]` that it needs.
+        """The node below a `With` for each query in `shared[first:]` that it needs.
 
         A query passes here with the queries of its own WITH. A change passes here as a whole, after it is planned.
         """
-        if first == len(self.planned_once):
+        if first == len(self.shared):
             return node
         needed = _needed(node)
-        for each in reversed(self.planned_once[first:]):
+        for each in reversed(self.shared[first:]):
             if each.key in needed:
                 needed |= _needed(each.query)
                 node = replace(each, input=node)
         return node
 
 
-def _breaks_ties(query: plan.QueryNode) -> bool:
-    """Whether its rows can depend on an order that it leaves open. Its uses do not affect a correlated sub-query."""
+def _condenses(query: plan.QueryNode) -> bool:
+    """Whether it makes or picks its rows from others. A correlated sub-query is the same in each copy."""
     waiting = [query]
     for node in waiting:  # The list grows during the loop.
+        if isinstance(node, _CONDENSING):
+            return True
         is_correlated = isinstance(node, (plan.Apply, plan.LookupJoin)) and outer_columns(inputs(node)[1])
         waiting += inputs(node)[: 1 if is_correlated else None]
-        if isinstance(node, (plan.Limit, plan.TiedLimit, plan.FirstOfEach)):
-            return True
-        calls = node.calls if isinstance(node, plan.Windowed) else ()
-        if any(call.frame.mode is FrameMode.ROWS or call.function.name in _BY_POSITION for call in calls):
-            return True
     return False
 
 

@@ -60,14 +60,11 @@ class Planner:
 
     __slots__ = ("_parameters", "_tables", "ids", "uses")
 
-    def __init__(
-        self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds | None = None, *, copies_all: bool = False
-    ) -> None:
-        """For `copies_all`, see `WithUses`."""
+    def __init__(self, tables: TableNames, parameters: ParameterTypes, ids: ColumnIds | None = None) -> None:
         self._tables = tables
         self._parameters = parameters
         self.ids = ids or ColumnIds()
-        self.uses = WithUses(self.ids, copies_all=copies_all)
+        self.uses = WithUses(self.ids)
 
     def statement(self, statement: ast.Statement) -> plan.Plan:
         """The plan of a statement. Raises `SqlError`."""

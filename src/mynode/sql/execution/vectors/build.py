@@ -56,7 +56,7 @@ def with_query(key: int, query: physical.ToRows, builder: QueryBuilder) -> WithQ
     def compact(context: ExecutionContext) -> Iterator[list[Batch]]:
         return ([batch.compact(ids)] for batch in enlarged(source(context), ids))
 
-    kept = shared(compact, (Batch, key), (), for_readers, at_once=1)
+    kept = shared(compact, (Batch, key), None, for_readers, at_once=1)
 
     def vectors(context: ExecutionContext) -> Iterator[Batch]:
         return chain.from_iterable(kept(context))

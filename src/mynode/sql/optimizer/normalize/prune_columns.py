@@ -58,7 +58,7 @@ def pruned(node: plan.QueryNode, wanted: Wanted, descend: Descend) -> plan.Query
             needed = wanted | columns_of(expressions(node))
             left, right = descend(node, node.left, needed), descend(node, node.right, needed)
             return node if left is node.left and right is node.right else replace(node, left=left, right=right)
-        case plan.Barrier() | plan.Shared(key=None):
+        case plan.Barrier():
             return change_inputs(node, lambda below: descend(node, below, wanted))
         case plan.Aggregation():
             return _aggregation(node, wanted, descend)
@@ -71,7 +71,7 @@ def pruned(node: plan.QueryNode, wanted: Wanted, descend: Descend) -> plan.Query
                 picked(node, side, compress(side.columns, are_kept), descend) for side in (node.left, node.right)
             )
             return replace(node, left=left, right=right, columns=tuple(compress(node.columns, are_kept)))
-        case plan.Distinct() | plan.SetOperation() | plan.Recursion() | plan.Shared():
+        case plan.Distinct() | plan.SetOperation() | plan.Recursion():
             return change_inputs(node, lambda below: picked(node, below, below.columns, descend))
         case plan.LookupJoin():
             left = descend(node, node.left, wanted | outer_columns(node.right))
@@ -138,10 +138,10 @@ def _apply(node: plan.Apply, wanted: Wanted, descend: Descend) -> plan.QueryNode
 
 
 def _with(node: plan.With, users: plan.QueryNode, descend: Descend) -> plan.QueryNode:
-    """The query keeps the columns that its users read. One that runs once may have more users in another plan."""
+    """The query keeps the columns that its users read. A materialized one may have more users in another plan."""
     uses = [each for each in with_scans(users) if each.key == node.key]
     if not uses:
         return users
     ids = {id_ for each in uses for id_ in each.picked}
-    columns = [column for column in node.query.columns if node.runs_once or column.id in ids]
+    columns = [column for column in node.query.columns if node.is_materialized or column.id in ids]
     return replace(node, input=users, query=picked(node, node.query, columns, descend))
