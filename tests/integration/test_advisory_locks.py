@@ -10,7 +10,7 @@ from mynode.mvcc import readset
 from mynode.raft.messages import ForwardProposals
 from mynode.session.backends import Backend
 from mynode.session.state import EMPTY_STATE
-from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
+from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import users
 
@@ -171,7 +171,7 @@ async def test_another_error_does_not_hide_the_loss(nursery, autojump_clock, tim
 
 
 async def test_only_the_commits_of_a_holder_run_alone(autojump_clock, monkeypatch):
-    short = watch_shortcut(monkeypatch)
+    short = watch_batches(monkeypatch)
     async with crowd_on(3) as crowd:
         await crowd.script(0, "SELECT pg_advisory_lock(1)")
         short.clear()
@@ -182,7 +182,7 @@ async def test_only_the_commits_of_a_holder_run_alone(autojump_clock, monkeypatc
 
 @pytest.mark.parametrize("begin", ["SHOW work_mem", "BEGIN"])
 async def test_a_holder_releases_all_its_locks_although_that_is_short_for_others(autojump_clock, monkeypatch, begin):
-    short, release = watch_shortcut(monkeypatch), "SELECT pg_advisory_unlock_all()"
+    short, release = watch_batches(monkeypatch), "SELECT pg_advisory_unlock_all()"
     async with crowd_on(3) as crowd:
         await crowd.script(1, release)
         assert short[-1] == release
@@ -192,7 +192,7 @@ async def test_a_holder_releases_all_its_locks_although_that_is_short_for_others
 
 @pytest.mark.parametrize("begin", ["SHOW work_mem", "BEGIN", "BEGIN ISOLATION LEVEL READ COMMITTED"])
 async def test_a_short_query_notices_the_loss_by_its_view(autojump_clock, monkeypatch, begin):
-    watch_shortcut(monkeypatch)
+    watch_batches(monkeypatch)
     monkeypatch.setattr(Backend, "lose_advisory_locks", lambda *_: None)
     async with crowd_on(3) as crowd:
         assert await crowd.script(0, f"SELECT pg_advisory_lock(1); {COUNT}") == [[("",)], [(0,)]]

@@ -21,10 +21,10 @@ from mynode.session.session import Session
 from mynode.transactions.held_locks import HeldLocks
 from mynode.verification.simulation.in_process import LATENCY_S, SqlClient
 from mynode.verification.simulation.main import deterministic_scheduling
-from tests.support.crowd import COUNT, Crowd, crowd_on, watch_shortcut
+from tests.support.crowd import COUNT, Crowd, crowd_on, watch_batches
 from tests.support.examples import seeds
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 
 IDS = "SELECT id FROM t ORDER BY id"
 ONE, TWO, THREE = (f"INSERT INTO t VALUES ({key}, 0)" for key in (1, 2, 3))

@@ -4,9 +4,9 @@ import pytest
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.base.limits import SHORT_RESULT_BYTES
-from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.crowd import crowd_on, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 SESSIONS = 12
 
 

@@ -15,23 +15,21 @@ from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.raft.core import RaftCore
 from mynode.session import batch
 from mynode.session.api import CancelRequest
-from mynode.session.session import Session
-from mynode.session.statistics import StatementCounts
 from mynode.sql.execution import literal_casts
 from mynode.sql.plan.expressions import ParameterValue
 from mynode.values.text import format_text
 from mynode.verification.simulation.in_process import LATENCY_S
-from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
+from tests.support.crowd import COUNT, INSERT, crowd_on, run_all_alone, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 
 
 async def test_writes_share_an_entry_and_reads_share_a_fresh_view(short: list[str], autojump_clock: MockClock) -> None:
     async with crowd_on(3) as crowd:
         crowd.connection.submit(requests := crowd.inserts(1, 2, 3))
         assert len({reply.version for reply in await crowd.replies(3)}) == 1
-        assert await crowd.run([replace(request, is_retry=True) for request in requests]) == [[]] * 3
         assert short == [INSERT] * 3
+        assert await crowd.run([replace(request, is_retry=True) for request in requests]) == [[]] * 3
         await crowd.other.execute(INSERT, 4)
         assert await crowd.both(COUNT) == [[(4,)]] * 2
         assert short.count(COUNT) == 2
@@ -174,8 +172,7 @@ async def test_a_short_statement_checks_its_literals_without_a_row(begin, text, 
             await crowd.other.execute(text.format(99_999))
 
 
-@pytest.mark.parametrize("begin", ["SELECT 1", "BEGIN"])
-async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(begin, monkeypatch, autojump_clock) -> None:
+async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(monkeypatch, autojump_clock) -> None:
     checked = []
     compiled = literal_casts._compiled
     text = "UPDATE t SET n = {0}::smallint + CASE WHEN id = 9 THEN {1}::numeric(2, 1) ELSE 0 END WHERE id = 1"
@@ -186,14 +183,13 @@ async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(begin, mon
 
     monkeypatch.setattr(literal_casts, "_compiled", noting)
     async with crowd_on(1) as crowd:
-        for sql in ("INSERT INTO t VALUES (1)", begin, *(text.format(n, n) for n in range(5))):
+        for sql in ("INSERT INTO t VALUES (1)", *(text.format(n, n) for n in range(5))):
             checked.clear()
             await crowd.other.execute(sql)
         assert {each.number for each in checked if isinstance(each, ParameterValue)} == {2}
         with pytest.raises(NumericOutOfRangeError):
             await crowd.other.execute(text.format(7, 99))
-        if begin != "BEGIN":
-            assert await crowd.other.execute("SELECT n FROM t") == [(4,)]
+        assert await crowd.other.execute("SELECT n FROM t") == [(4,)]
 
 
 async def test_a_literal_that_does_not_fit_its_cast_fails_only_its_statement(autojump_clock) -> None:
@@ -272,12 +268,12 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
     async with crowd_on(1) as crowd:
         sessions = range(CONNECTION_OUTBOX_REPLIES + 2)
         await crowd.open(len(sessions))
-        requests = [crowd.request(session, sql) for sql in (COUNT, "SHOW is_superuser") for session in sessions]
+        requests = [crowd.request(session, sql) for sql in (COUNT, "SHOW timezone") for session in sessions]
         crowd.connection.submit(requests)
         await trio.sleep(0.1)
         last = {reply.session_id: reply.sequence for reply in await crowd.replies(len(requests))}
         assert last == {request.session_id: request.sequence for request in requests}
-        assert len(short) == len(sessions)
+        assert len(short) >= len(sessions)
 
 
 @pytest.mark.parametrize(
@@ -334,7 +330,7 @@ async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
 
     with_shortcut = await answers()
     assert short
-    monkeypatch.setattr(Session, "run_short", lambda *_: None)
+    run_all_alone(monkeypatch)
     assert await answers() == with_shortcut
 
 
@@ -363,18 +359,6 @@ async def test_a_description_is_not_a_call_and_needs_privileges(short: list[str]
         assert short == [COUNT]
         calls = f"SELECT calls FROM pg_stat_statements WHERE query = '{COUNT}'"
         assert await crowd.script(0, calls) == [[(1,)]]  # the failure
-
-
-def test_only_repeated_failures_keep_a_statement_out_of_batchs() -> None:
-    counts = StatementCounts(COUNT, "select", "select", calls=1_000, detours=0)
-    for _ in range(16):  # as if a new plan had failed a whole batch
-        counts.has_failed()
-    assert not counts.detours
-    for _ in range(3):
-        counts.calls += counts.detours + 1
-        counts.detours = 0
-        counts.has_failed()
-        assert counts.detours
 
 
 async def test_short_statements_read_settings(short: list[str], autojump_clock: MockClock) -> None:
@@ -417,7 +401,7 @@ async def test_a_session_with_temporary_tables_shares_all_but_its_commits(short,
 async def test_repeated_inserts_into_partitions_cannot_refer_to_each_other(
     monkeypatch, autojump_clock, child, parent, target
 ):
-    watch_shortcut(monkeypatch)
+    watch_batches(monkeypatch)
     set_up = f"""CREATE TABLE p (id INTEGER PRIMARY KEY, r INTEGER) PARTITION BY RANGE (id);
         CREATE TABLE p1 PARTITION OF p FOR VALUES FROM (0) TO (100);
         ALTER TABLE {child} ADD FOREIGN KEY (r) REFERENCES {parent}; INSERT INTO p VALUES (50, 50)"""

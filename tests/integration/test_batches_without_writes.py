@@ -12,9 +12,9 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.session.batch import Batch
 from mynode.session.batch_messages import Blocked
-from tests.support.crowd import INSERT, crowd_on, watch_shortcut
+from tests.support.crowd import INSERT, crowd_on, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 TAKE = "DELETE FROM t WHERE id = 7 RETURNING id"
 
 

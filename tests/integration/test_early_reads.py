@@ -8,11 +8,11 @@ import pytest
 import trio
 
 from mynode.session.api import CancelRequest
-from mynode.session.short import Shortcut
+from mynode.session.queries import QueryRunner
 from mynode.verification.simulation.in_process import LATENCY_S
-from tests.support.crowd import COUNT, INSERT, crowd_on, watch_shortcut
+from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 SESSIONS = range(3)
 IN_A_TRANSACTION = f"BEGIN ISOLATION LEVEL READ COMMITTED; {COUNT}"
 anywhere = pytest.mark.parametrize("opening", [COUNT, IN_A_TRANSACTION])
@@ -20,15 +20,9 @@ anywhere = pytest.mark.parametrize("opening", [COUNT, IN_A_TRANSACTION])
 
 @pytest.fixture
 def runs(monkeypatch):
-    """When each run of a short query has begun."""
-    times, run = [], Shortcut.run
-
-    def noted(*arguments, **options):
-        if not options["may_write"]:
-            times.append(trio.current_time())
-        return run(*arguments, **options)
-
-    monkeypatch.setattr(Shortcut, "run", noted)
+    """When each run of a pure query has begun."""
+    times, run = [], QueryRunner.run
+    monkeypatch.setattr(QueryRunner, "run", lambda *arguments: times.append(trio.current_time()) or run(*arguments))
     return times
 
 
@@ -67,7 +61,7 @@ async def test_an_early_answer_from_an_outdated_view_is_dropped(opening, change,
         await crowd.other.execute(change)
         ask(crowd, sql)
         await trio.sleep(LATENCY_S)
-        assert len(runs) == 3
+        assert len(runs) == (3 if sql == COUNT else 0)
         crowd.cluster.network.heal()
         assert await crowd.answers(3) == [rows] * 3
 
@@ -130,7 +124,7 @@ async def test_a_query_that_was_held_back_gets_a_view_of_its_own(runs, autojump_
 
 
 @anywhere
-async def test_what_a_dropped_run_has_set_is_undone(opening, runs, autojump_clock):
+async def test_a_query_with_an_effect_runs_only_on_its_fresh_view(opening, runs, autojump_clock):
     async with crowd_on(3) as crowd:
         await settle(crowd, f"SET a.b = 'x'; {opening}", runs)
         crowd.isolate()
@@ -139,7 +133,7 @@ async def test_what_a_dropped_run_has_set_is_undone(opening, runs, autojump_cloc
         await trio.sleep(LATENCY_S)
         crowd.cluster.network.heal()
         assert await crowd.answers(3) == [[("x1",)]] * 3
-        assert len(runs) == 6
+        assert not runs
         assert await crowd.both("SHOW a.b") == [[("x1",)]] * 2
 
 

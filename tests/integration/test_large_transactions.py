@@ -15,7 +15,7 @@ from mynode.relation.index_check import check_indexes
 from mynode.session.api import CancelRequest, short_id
 from mynode.transactions.load_probes import LoadProbes
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
-from tests.support.crowd import watch_shortcut
+from tests.support.crowd import watch_batches
 
 ROWS = 600
 LOAD = f"INSERT INTO t SELECT g, g * 7 % {ROWS}, 0 FROM generate_series(1, {ROWS}) g"
@@ -419,7 +419,7 @@ async def test_a_load_does_not_wait_for_the_heartbeats_of_a_node_without_clients
 
 @pytest.mark.parametrize("first", ["SELECT 1", "DELETE FROM t WHERE id = 0", "SAVEPOINT s"])
 async def test_a_transaction_can_grow_large_after_a_short_statement(first, monkeypatch, autojump_clock):
-    short = watch_shortcut(monkeypatch)
+    short = watch_batches(monkeypatch)
     async with three_nodes() as (cluster, one, other):
         staged = at_proposal(monkeypatch, cluster.nodes[await cluster.leader() % 3 + 1], StageCommand, 1)
         for sql in ("BEGIN", first, LOAD, "COMMIT"):

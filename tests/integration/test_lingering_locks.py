@@ -11,7 +11,7 @@ from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.transactions.lock_manager import LockManager
 from mynode.verification.simulation.in_process import LATENCY_S
-from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.crowd import crowd_on, watch_batches
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import User, users
 
@@ -123,7 +123,7 @@ async def test_a_restart_does_not_skip_a_row_whose_writer_has_committed_meanwhil
 
 
 async def test_behind_a_commit_in_the_same_batch(monkeypatch, autojump_clock):
-    watch_shortcut(monkeypatch)
+    watch_batches(monkeypatch)
     async with crowd_on(3) as crowd:
         await crowd.script(
             0, "INSERT INTO t VALUES (1, 0); CREATE TABLE u (a BIGINT, b BIGINT); CREATE TABLE flag (id INT)"

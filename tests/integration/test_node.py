@@ -14,6 +14,7 @@ from mynode.base.ids import NodeId
 from mynode.base.sql_errors import NotNullViolationError
 from mynode.session.api import CancelRequest, StatementRequest
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.crowd import run_all_alone
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
 
@@ -207,8 +208,9 @@ async def test_reads_do_not_hold_up_the_repair_of_a_lost_append(autojump_clock: 
             stop.set()
 
 
-async def test_a_cancelled_statement_does_not_run_again(autojump_clock: MockClock) -> None:
+async def test_a_cancelled_statement_does_not_run_again(autojump_clock: MockClock, monkeypatch) -> None:
     """The cancel meets an UPDATE at a pause, and a concurrent change would have it run again on a newer view."""
+    run_all_alone(monkeypatch)
     async with cluster_of(3) as cluster:
         client, other = SqlClient(cluster.nodes[1]), SqlClient(cluster.nodes[1])
         await client.execute("CREATE TABLE c (id INTEGER PRIMARY KEY, n INTEGER)")

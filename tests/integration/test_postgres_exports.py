@@ -107,8 +107,8 @@ async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatc
     for key, write in stored_values._WRITERS.items():
         monkeypatch.setitem(stored_values._WRITERS, key, partial(noting, key, write))
     monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", -1)
-    # A repeated text could end in a batch, which exports nothing. Whether it does depends on the machine's speed.
-    monkeypatch.setattr("mynode.session.session.Session.if_short", lambda *_: None)
+    # A batch exports nothing, and would take these small results.
+    monkeypatch.setattr("mynode.session.session.Session.pure_query", lambda *_: None)
     async with connected(tmp_path, lends=True, buffer_bytes=2**20) as (_, client):
         for sql in SET_UP:
             assert b"SERROR" not in await answer(client, query(sql))

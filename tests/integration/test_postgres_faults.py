@@ -8,11 +8,12 @@ from struct import pack
 import pytest
 import trio
 
-from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import NodeBusyError
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
+from mynode.session import group_commit
 from mynode.session.api import StatementRequest
+from mynode.sql.functions.sleeping import Sleep
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, run, told
 from tests.support.waiting import users
 
@@ -97,22 +98,19 @@ async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clo
 async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump_clock, connect, monkeypatch, sent):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
         client = await connect(server_on(cluster, user.node, nursery))
-        front, begin = cluster.nodes[user.node].front, Scheduler.begin
+        committing, commit = trio.Event(), group_commit.commit
 
-        async def after_others(turns, seat):  # The node is busy: a statement that runs alone waits 1 s for its turn.
-            await trio.sleep(1)
-            await begin(turns, seat)
+        def slowly(*arguments):
+            committing.set()
+            yield Sleep(1)
+            return (yield from commit(*arguments))
 
-        monkeypatch.setattr(Scheduler, "begin", after_others)
-        front._services.scheduler.is_busy = lambda: True
+        monkeypatch.setattr(group_commit, "commit", slowly)
         await client.send(sent)
-        (slot,) = front._slots[client.session.connection].values()
-        data = slot.session.session.data
-        while not (data.backend.sql == "COMMIT" and data.backend.is_running):  # noqa: ASYNC110
-            await trio.sleep(0.01)
+        await committing.wait()
         client.session.cancel()  # as for a CancelRequest
         assert (await client.replies())[-2:] == ["57014", "ZI"]
-        front._services.scheduler.is_busy = lambda: False
+        monkeypatch.undo()
         assert (await client.ask(run("INSERT INTO t VALUES (30, 0)")))[0] == "INSERT 0 1"
         await client.stream.aclose()
         await trio.sleep(1)

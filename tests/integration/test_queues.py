@@ -9,11 +9,10 @@ from mynode.actors.plumbing.state_access import StateAccess
 from mynode.machine.commands import encode_command
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
-from mynode.session.session import Session
 from mynode.transactions.gate import Unapplied
-from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.crowd import crowd_on, run_all_alone, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 FILL = "INSERT INTO t SELECT generate_series(1, 9), 0"
 NEXT = "SELECT id FROM t WHERE n = 0 ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED"
 TAKE = f"UPDATE t SET n = 1 WHERE id = ({NEXT}) RETURNING id"
@@ -131,7 +130,7 @@ async def test_only_conflicting_claims_of_others_are_skipped(first, second, foun
 async def test_long_statements_that_conflict_wait_for_each_other(monkeypatch, autojump_clock):
     runs, run = [], Autocommit._run
     monkeypatch.setattr(Autocommit, "_run", lambda *arguments: runs.append(1) or run(*arguments))
-    monkeypatch.setattr(Session, "run_short", lambda *_: (yield from ()))
+    run_all_alone(monkeypatch)
     sql, workers = TAKE.replace("ORDER BY id", "ORDER BY -id"), range(6)
     async with crowd_on(3) as crowd:
         await crowd.script(0, "INSERT INTO t SELECT generate_series(1, 90), 0")

@@ -11,6 +11,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationErro
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.crowd import run_all_alone
 from tests.support.examples import IS_SOAK
 
 INSERT = "INSERT INTO t DEFAULT VALUES RETURNING id"
@@ -140,7 +141,8 @@ async def test_no_number_comes_twice_while_leaders_are_cut_off(nursery, autojump
     assert len(set(taken)) == len(taken)
 
 
-async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_clock):
+async def test_without_a_quorum_the_statement_is_not_executed(nursery, autojump_clock, monkeypatch):
+    run_all_alone(monkeypatch)  # A message to the batcher would leave the outcome open.
     cluster, _, clients = await started(nursery)
     await value(clients[1], INSERT)
     cluster.network.partition([1], [2], [3])

@@ -8,8 +8,6 @@ from trio.testing import MockClock
 
 from mynode.actors.plumbing.connection import REFUSALS
 from mynode.actors.protocol import FRONT_REQUESTS, ApplyEntries, StateMessage
-from mynode.actors.shared.scheduler import Scheduler, Seat
-from mynode.base.errors import QueryCanceledError
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
@@ -72,26 +70,6 @@ async def test_a_cancel_reaches_a_statement_that_waits_for_its_turn(autojump_clo
             sqlstates += [each.error and each.error.sqlstate for each in await client.connection.replies()]
         assert sqlstates == [None, "57014", None]
         assert await SqlClient(cluster.nodes[1]).execute("SELECT * FROM t") == []
-        nursery.cancel_scope.cancel()
-
-
-async def test_a_statement_that_never_gets_its_turn_says_why(
-    autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    async def wait_for_ever(scheduler: Scheduler, seat: Seat) -> None:
-        await trio.sleep_forever()
-
-    async with trio.open_nursery() as nursery:
-        cluster = InProcessCluster(1, seed=1, nursery=nursery)
-        node = await cluster.start(1)
-        client = SqlClient(node)
-        await client.execute("SELECT 1")
-        with monkeypatch.context() as busy:
-            busy.setattr(node._scheduler, "is_busy", lambda: True)
-            busy.setattr(Scheduler, "begin", wait_for_ever)
-            with pytest.raises(QueryCanceledError, match="statement timeout"):
-                await client.execute("SELECT 2")
-        assert await client.execute("SELECT 3") == [(3,)]
         nursery.cancel_scope.cancel()
 
 

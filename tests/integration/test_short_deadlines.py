@@ -6,9 +6,9 @@ import pytest
 import trio
 
 from mynode.actors.plumbing.open_session import Timeouts
-from tests.support.crowd import INSERT, crowd_on, watch_shortcut
+from tests.support.crowd import INSERT, crowd_on, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 
 UPDATE = "UPDATE t SET n = 1 WHERE id = 1"
 

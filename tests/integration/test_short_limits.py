@@ -1,11 +1,11 @@
-"""Statements and transactions of the sizes that ORMs send take the shortcut. Larger ones run alone."""
+"""Writes and transactions of the sizes that ORMs send share an entry. Larger ones go on alone."""
 
 import pytest
 
 from mynode.base.limits import SHORT_QUERY_CHARS, SHORT_RESULT_BYTES, SHORT_TRANSACTION_BYTES, SHORT_TRANSACTION_READS
-from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.crowd import crowd_on, watch_batches
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 
 
 @pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
@@ -37,17 +37,6 @@ async def test_a_write_may_return_a_document(length, is_short, short, autojump_c
     async with crowd_on(3) as crowd:
         assert await crowd.script(0, sql) == [[("x" * length,)]]
         assert (sql in short) == is_short
-
-
-@pytest.mark.parametrize("first", ["SELECT 1", "BEGIN"])
-async def test_a_long_query_is_short_once_it_is_planned(first, short, autojump_clock):
-    sql = "SELECT " + ", ".join(f"t.id AS c{number}" for number in range(900)) + " FROM t"
-    async with crowd_on(1) as crowd:
-        await crowd.script(0, f"INSERT INTO t VALUES (7, 0); {first}")
-        short.clear()
-        for text in (sql, sql, sql.ljust(SHORT_QUERY_CHARS + 1), sql.ljust(SHORT_QUERY_CHARS + 1)):
-            assert await crowd.script(0, text) == [[(7,) * 900]]
-        assert short == [sql]
 
 
 async def test_a_long_text_stays_out_of_the_messages_for_the_batcher(short, autojump_clock):

@@ -7,12 +7,12 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.session.session import Session
+from mynode.session.autocommit import Autocommit
 from mynode.sql.syntax.tokens import split_statements
-from tests.support.crowd import crowd_on, watch_shortcut
+from tests.support.crowd import crowd_on, run_all_alone, watch_batches
 from tests.support.examples import IS_SOAK
 
-short = pytest.fixture(watch_shortcut, autouse=True, name="short")
+short = pytest.fixture(watch_batches, autouse=True, name="short")
 
 SCRIPTS = Path(__file__).parents[1] / "scripts" / "sql"
 MORE_SCRIPTS = ["functions", "functions_in_indexes", "own_aggregates", "operators_and_casts", "row_types"]
@@ -65,7 +65,7 @@ async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock
         await with_trigger(crowd, f"BEGIN INSERT INTO log VALUES (new.id); {then}; RETURN new; END", kind, options)
         update = "UPDATE t SET n = n + 1 WHERE id = 0 RETURNING n"
         assert [(1,)] in await crowd.script(0, f"BEGIN; {update}; COMMIT" if in_transaction else update)
-        assert update not in short
+        assert in_transaction or update not in short
         assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
 
 
@@ -93,11 +93,11 @@ async def test_notices_and_errors_of_a_trigger_are_the_same_in_a_batch(monkeypat
             told = [(list(each.rows), each.error or each.completion.notices) for each in replies]
             return told, await crowd.other.execute("SELECT id FROM log ORDER BY id")
 
-    alone, execute = [], Session.execute
-    monkeypatch.setattr(Session, "execute", lambda self, request: alone.append(request.sql) or execute(self, request))
+    alone, write = [], Autocommit.write
+    monkeypatch.setattr(Autocommit, "write", lambda *given: alone.append(given[1].sql) or write(*given))
     in_batch = await answers()
     assert (UPDATE not in alone) == shares
-    monkeypatch.setattr(Session, "if_short", lambda *_: None)
+    run_all_alone(monkeypatch)
     assert in_batch == await answers()
 
 
@@ -136,14 +136,14 @@ async def test_calls_of_a_function_that_writes_share_an_entry(short, autojump_cl
         assert len({reply.version for reply in replies}) == 1
         assert [reply.rows[0] for reply in replies] == [(2,), (3,), (4,)]
         assert await crowd.run([crowd.request(0, call, 0), crowd.request(1, call, 9)]) == [[(5,)], [(None,)]]
-        assert short.count(call) == 5
+        assert short.count(call) == 6
         assert await crowd.script(0, "BEGIN; SELECT f(1); SELECT f(1); ROLLBACK") == [[], [(1,)], [(2,)], []]
         assert "SELECT f(1)" in short
         assert await crowd.script(0, "BEGIN READ ONLY; SELECT f(1); ROLLBACK") == [[], "25006", []]
         await crowd.other.execute("CREATE OR REPLACE FUNCTION f(int) RETURNS BIGINT LANGUAGE sql AS 'SELECT 7::int8'")
         await crowd.both("SELECT 1")
         assert await crowd.run([crowd.request(0, call, 0)]) == [[(7,)]]
-        assert short.count(call) == 6
+        assert short.count(call) == 7
 
 
 READ_OR_ADD = """
@@ -174,7 +174,7 @@ async def test_a_volatile_function_that_only_reads_runs_as_a_query(short, autoju
 async def test_a_volatile_function_reads_nothing_outdated(monkeypatch, autojump_clock, is_short) -> None:
     async with crowd_on(3) as crowd:
         if not is_short:
-            monkeypatch.setattr(Session, "if_short", lambda *_: None)
+            run_all_alone(monkeypatch)
         await crowd.other.execute(READ_OR_ADD)
         assert await crowd.both("SELECT f(1)") == [[(1,)]] * 2
         crowd.isolate()
@@ -222,7 +222,7 @@ async def test_the_golden_scripts_answer_as_they_do_alone(short, name, monkeypat
 
     in_batches = await answers()
     assert short
-    monkeypatch.setattr(Session, "if_short", lambda *_: None)
+    run_all_alone(monkeypatch)
     assert in_batches == await answers()
 
 

@@ -25,6 +25,7 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.jobs.collector import Collector
 from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.rpc_front import RpcFrontActor
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
 from mynode.client.link import Link
@@ -43,7 +44,6 @@ from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listeners
-from mynode.session.short_statements import ShortStatements
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.transactions.advisory import AdvisoryLocks
@@ -170,10 +170,10 @@ BUGS = {
     "batches": [
         Bug(
             "a short read takes the node's own state",
-            ShortStatements,
-            "_read",
-            "(yield query)",
-            "(yield _NEWEST)",
+            RpcFrontActor,
+            "_begin_all",
+            "slot.round > waits.confirmed",
+            "False",
             faulty("single registers", "set"),
         ),
         Bug(

@@ -6,43 +6,44 @@ from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
 from itertools import count
-from typing import Any
 
 import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.base.pausing import counted_turns
+from mynode.actors.rpc_front import RpcFrontActor
+from mynode.base.pausing import counted_turns, wait_for
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
+from mynode.session.effects import Limit
 from mynode.session.session import Session
-from mynode.session.short_statements import ShortSteps
-from mynode.session.statistics import Statistics
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t VALUES (?, 0)"
 COUNT = "SELECT count(*) FROM t"
+OPENING = "SHOW is_superuser"
 
 
-def watch_shortcut(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The statements that the shortcut has answered. Every statement tries it, however the last attempt went."""
+def watch_batches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    """The statements that have succeeded without going on alone."""
     answered: list[str] = []
-    run = Session.run_short
+    reply = RpcFrontActor._reply
 
-    def noted(self: Session, request: StatementRequest, *others: Any) -> ShortSteps:
-        reply = yield from run(self, request, *others)
-        if reply is not None and reply.error is None:
-            answered.append(request.sql)
-        return reply
+    def noted(self, slot, final):
+        if final.error is None and slot.short.request.sql != OPENING:
+            answered.append(slot.short.request.sql)
+        reply(self, slot, final)
 
-    def known(self: Statistics, sql: str) -> object:
-        counts = self.counts_of(sql)
-        counts.detours = 0
-        return counts
-
-    monkeypatch.setattr(Session, "run_short", noted)
-    monkeypatch.setattr(Statistics, "known", known)
+    monkeypatch.setattr(RpcFrontActor, "_reply", noted)
     return answered
+
+
+def run_all_alone(monkeypatch: pytest.MonkeyPatch) -> None:
+    """From now on, each statement leaves its batch before its first step."""
+    monkeypatch.setattr(
+        "mynode.actors.rpc_front._advance", lambda short: wait_for(Limit()) or short.statement.advance()
+    )
+    monkeypatch.setattr(Session, "pure_query", lambda *_: None)
 
 
 class Crowd:
@@ -88,7 +89,7 @@ class Crowd:
 
     async def open(self, sessions: int) -> None:
         """The first statement of a session takes longer to arrive, so it could miss its group."""
-        await self.run([self.request(session, "SHOW is_superuser") for session in range(sessions)])
+        await self.run([self.request(session, OPENING) for session in range(sessions)])
 
     async def both(self, sql: str) -> list[list[Row] | str]:
         return await self.run([self.request(0, sql), self.request(1, sql)])

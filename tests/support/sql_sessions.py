@@ -24,6 +24,7 @@ from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.session.api import ColumnInfo, Notice, Row, StatementReply, StatementRequest, TransactionStatus, Value
+from mynode.session.batch_messages import Returned
 from mynode.session.data import SessionRegistry
 from mynode.session.effects import (
     Answer,
@@ -36,6 +37,7 @@ from mynode.session.effects import (
     OpenFreshView,
     OpenView,
     Propose,
+    RunInBatch,
     SessionEffect,
 )
 from mynode.session.session import Session
@@ -118,6 +120,8 @@ class SessionDatabase:
                     self.held.append(command)
                     raise OutcomeUnknownError("the answer is lost")
                 return self.apply(command)
+            case RunInBatch():
+                return Returned(is_unsure=False)
             case CollectMarks():
                 return CollectedMarks(1, ())
             case Limit() | Backoff() | Emit():
@@ -160,7 +164,7 @@ class LocalSession:
         self.can_wait = False
         self.transaction: int | None = None
         self._database = database
-        self._context = copy_context()  # as of a task: the session's time zone is in it
+        self._context = copy_context()  # that of the last statement: the session's time zone is in it
         self.session = Session(
             session_id, engine=database.engine, now=lambda: NOW, random=random, registry=database.registry, user=user
         )
@@ -185,7 +189,7 @@ class LocalSession:
         """Run a statement to its final reply, and check that there is just one."""
         answer = StatementAnswer()
         request = self.request(sql, *parameters, is_retry=is_retry, more=more)
-        steps = self.session.execute(request)
+        steps = self.steps(request)
         for reply in self.replies(paced(steps) if self.can_wait else steps):
             invariant(answer.status is None, "nothing follows the final reply")
             answer.columns = reply.columns or answer.columns
@@ -201,6 +205,12 @@ class LocalSession:
         invariant(answer.status is not None, "a statement ends with a final reply")
         return answer
 
+    def steps(self, request: StatementRequest) -> Steps[None]:
+        """Begin a statement."""
+        statement = self.session.execute(request)
+        self._context = statement.variables
+        return statement.rest()
+
     def in_context[T](self, work: Callable[[], T]) -> T:
         """Do `work` with the session's time zone and styles."""
         return self._context.run(work)
@@ -213,7 +223,7 @@ class LocalSession:
                 replies.append(effect.reply)
             return None if isinstance(effect, Pause) else self._database.perform(effect)
 
-        self._context.run(_driven, steps, perform)
+        _driven(steps, perform)
         return replies
 
 

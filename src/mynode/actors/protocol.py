@@ -26,7 +26,7 @@ it answers its open requests and those in its inbox with an error. Whoever asks 
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping, Sequence
 from typing import TYPE_CHECKING, Any, Final, TypeAlias
 
 import trio
@@ -100,11 +100,11 @@ class ReadAsk(Frozen):
     """A session needs a view that includes every write acknowledged so far on any node. State_machine answers.
 
     Attributes:
-        meanwhile: raft calls it with the newest view once the request has left, if that view is likely to be fresh.
+        guess: raft answers it with the newest view once the request has left, but only if that is likely to be fresh.
     """
 
     reply: Reply[ReadView]
-    meanwhile: Callable[[ReadView], None] | None = None
+    guess: Reply[ReadView] | None = None
 
 
 class FromPeer(Frozen):
@@ -499,10 +499,17 @@ SequencesMessage: TypeAlias = SequenceAsk | ReturnNumbers | ReleaseSequences
 
 
 class RunAlone(Frozen):
-    """From rpc_front: take the session, run this statement, and answer with `SessionBack`, which repeats `slot`."""
+    """From rpc_front: take the session, end this statement, and answer with `SessionBack`, which repeats `slot`.
+
+    Attributes:
+        steps: what is left of the statement, under `paced`.
+        effect: what they wait for, if their stack has come with them from a batch.
+    """
 
     session: OpenSession
     request: StatementRequest
+    steps: Generator[Any, object]
+    effect: object
     interruption: Interruption
     slot: object
 
@@ -549,17 +556,8 @@ class WakeSession(Frozen):
     session_id: SessionId
 
 
-class RunEarly(Frozen):
-    """These short statements can run on this view while they wait for the answer to `fresh`."""
-
-    statements: list[Any]
-    fresh: Reply[ReadView]
-    view: ReadView
-
-
 FrontMessage: TypeAlias = (
     Submit
-    | RunEarly
     | SubmitEach
     | Disconnect
     | SessionBack

@@ -1,22 +1,31 @@
-"""rpc_front: owns the sessions of all connections, and decides which of two ways each statement takes.
+"""rpc_front: owns the sessions of all connections, and runs their statements in batches.
 
-    requests ─► rpc_front ─┬─ short: its steps run here, in a batch with those of other sessions ─► reply
-                           └─ alone: the session is handed to its own task, and comes back afterwards ─► reply
+    requests ─► rpc_front: a batch ─┬─► replies
+                                    └─► what does not fit: the session's own task, alone ─► reply
 
-Waking a task costs as much as a short statement does. So this actor takes all waiting requests at once, and runs the
-short ones (`session.short_statements`) until each needs a view, a lock or the batcher; then they share one request. A
-short statement that cannot finish that way, or must end early, starts again alone.
+Waking a task costs as much as a short statement does. So this actor takes all waiting statements at once, and runs them
+until each has its reply, or needs a view, a lock or the batcher. Those that wait then share one request.
+
+Every statement begins here. It goes on alone (`actors.sql_session`) once it has computed for a whole turn, needs any
+other effect, or must end early. It takes its steps and its stack along (`base.pausing.each_in_turn`), so nothing is
+undone, and nobody has to predict which statements are short.
+
+Pure queries need no steps (`session.queries`). They run while their fresh view is on its way, on the view that is
+likely to be it, and once more if it was not:
+
+    rpc_front      takes 16 ─ runs them on the newest view ─ it was fresh: replies ─ takes 16 ─ …
+    raft                  └── a round trip to a majority ──┘                                └── …
 """
 
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Awaitable, Callable, Mapping, Sequence
+from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from contextlib import closing
 from dataclasses import dataclass, field
 from math import inf
-from typing import Final, Protocol, TypeAlias, assert_never
+from typing import Any, Final, Protocol, TypeAlias, assert_never
 
-import structlog
 import trio
 from msgspec import Struct
 from trio_util import AsyncValue
@@ -25,7 +34,7 @@ from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
 from mynode.actors.plumbing.ports import ClientConnection
-from mynode.actors.plumbing.short_waits import ShortWaits
+from mynode.actors.plumbing.short_waits import SHARED, Guess, ShortWaits
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
     Disconnect,
@@ -33,7 +42,6 @@ from mynode.actors.protocol import (
     LinkBroken,
     NewLeader,
     RunAlone,
-    RunEarly,
     SessionBack,
     Submit,
     SubmitEach,
@@ -43,9 +51,11 @@ from mynode.actors.protocol import (
 from mynode.actors.sql_session import Services, run_session
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import SessionId
-from mynode.base.invariant import invariant, without_message
-from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
+from mynode.base.invariant import invariant
+from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX, SHORT_ROWS_BYTES
+from mynode.base.pausing import Overrun, each_in_turn, paced
 from mynode.base.sql_errors import InFailedTransactionError
+from mynode.mvcc.view import ReadView
 from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
 from mynode.session.api import (
     CancelRequest,
@@ -55,13 +65,14 @@ from mynode.session.api import (
     StatementReply,
     StatementRequest,
 )
-from mynode.session.batch_messages import BatchAnswers
-from mynode.session.effects import Answer, EarlyQuery, Lock, OpenFreshView, OpenView
-from mynode.session.short import NeedsSessionError, Shared
-from mynode.session.short_statements import ShortSteps
-from mynode.session.statistics import StatementCounts
-
-log = structlog.get_logger(__name__)
+from mynode.session.backends import Activity
+from mynode.session.batch_messages import BatchAnswers, Returned
+from mynode.session.effects import Answer, Emit, Limit, Lock, OpenFreshView, OpenView, RunInBatch
+from mynode.session.plans import Plan
+from mynode.session.queries import Query, QueryRunner
+from mynode.session.statement import Statement
+from mynode.session.steps import SNAPSHOT, Steps
+from mynode.values.sizes import estimated_bytes
 
 
 class MakeSession(Protocol):
@@ -85,12 +96,14 @@ class _Slot:
     """The place of one session.
 
     Attributes:
-        session: None while its task has it.
+        session: belongs to its task while `alone` is set.
         task: the inbox of that task.
-        wake: makes the front look at the session's deadlines.
-        alarm: when `wake` is called at the latest. Rather than being cleared after each statement, it rings in vain.
+        wake: makes the front look at what the idle session holds.
+        alarm: when `wake` is called at the latest. Rather than being cleared for each statement, it rings in vain.
         waiting: its statements that have not begun.
         newest: the sequence number of the last statement that has begun. If it is running, `short` or `alone` is set.
+        round: a fresh view of this round or a later one is fresh for that statement; see `ShortWaits.confirmed`.
+        pipelined: for how many of the waiting statements that holds too, if they stay in one transaction and batch.
         unwanted: the statements that were cancelled before they began. A pipeline is cancelled in ascending order.
         is_closed: whether it ends as soon as no statement runs.
     """
@@ -99,28 +112,60 @@ class _Slot:
     connection: Connection
     task: Inbox[RunAlone]
     wake: Callable[[], None]
-    session: OpenSession | None
+    session: OpenSession
     waiting: deque[StatementRequest] = field(default_factory=deque)
     alarm: float = inf
     newest: int = 0
-    short: ShortStatement | None = None
+    round: int = 0
+    pipelined: int = 0
+    short: ShortStatement | Query | None = None
     alone: Interruption | None = None
     unwanted: range = range(1)
     is_closed: bool = False
+    has_ended: bool = False
 
 
+FEWEST_GUESSING: Final = 3
+"""Fewer queries take less time than waking rpc_front once more."""
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
-_FRESH_VIEWS: Final = frozenset((OpenFreshView, EarlyQuery))
 
 
 class ShortStatement(Struct, eq=False):
-    """A short statement that has begun."""
+    """A statement whose steps run in a batch. `since` is when it began to wait."""
 
     slot: _Slot
-    session: OpenSession
     request: StatementRequest
-    counts: StatementCounts
-    steps: ShortSteps
+    statement: Statement
+    since: float = 0.0
+
+
+class QueryBatch(Struct, eq=False):
+    """Pure queries that run and end together.
+
+    Attributes:
+        queries: each has its slot as `owner`.
+        version: that of the view on which they have run, if they have.
+        overruns: the runs that go on alone, once that view is known to be fresh.
+    """
+
+    activity: Activity
+    queries: list[Query] = []
+    version: int | None = None
+    overruns: dict[Query, Overrun[Query]] = {}
+
+    def keep(self, overrun: Overrun[Query]) -> None:
+        """Add one of the `overruns`."""
+        self.overruns[overrun.item] = overrun
+
+    def drop_runs(self) -> None:
+        """Forget what the queries have found, and end the `overruns`."""
+        while self.overruns:
+            self.overruns.popitem()[1].steps.close()
+        for query in self.queries:
+            query.drop_run()
+
+
+Waiter: TypeAlias = ShortStatement | QueryBatch
 
 
 class RpcFrontActor:
@@ -140,8 +185,8 @@ class RpcFrontActor:
         self,
         *,
         services: Services,
-        waits: ShortWaits[ShortStatement],
-        shared: Shared,
+        waits: ShortWaits[Waiter],
+        query_runner: Callable[[ReadView], QueryRunner],
         make_session: MakeSession,
         is_ready: Callable[[], bool],
         members: AsyncValue[KnownMembers],
@@ -165,12 +210,16 @@ class RpcFrontActor:
         self._slots: dict[Connection, dict[SessionId, _Slot]] = {}
         self._startable: list[_Slot] = []
         """Slots that may have become able to begin a statement."""
-        self._shared = shared
+        self._query_runner = query_runner
+        self._unasked: QueryBatch | None = None
+        """The queries that wait for the next request for a fresh view."""
+        self._batches: dict[QueryBatch, None] = {}
+        """All queries that have not ended."""
+        self._deadline = inf
+        """No statement in a batch has an earlier one."""
         self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
         """Replies that leave together, before this actor waits or refuses a statement."""
         self._now: Callable[[], float] = trio.current_time
-        self._time = 0.0
-        """When the last statement ended or the work began, which is when the next statement begins."""
         self._count = 0
         self._idle = trio.Event()
         self._draining = False
@@ -264,17 +313,17 @@ class RpcFrontActor:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    self._handle_all(await (self._gather() if waits.is_gathering else self._inbox.drain()), nursery)
+                    self._handle_all(await self._inbox.drain(), nursery)
                     while True:
                         await self._work()
-                        waits.flush(len(self._replies))
                         if not (waits.ready or self._startable):
+                            self._flush()
+                        if not waits.ready and not self._startable:
                             break
                     if (is_unfinished := waits.wait_for_raft) or self._replies:
                         self._services.scheduler.note_short_work(self._now(), is_unfinished=is_unfinished)
                     self._send_replies()
-                    self._shared.reads.clear()
-                    self._alarms.set(self._wake_up, waits.deadline)
+                    self._alarms.set(self._wake_up, min(self._deadline, waits.deadline))
                     if not self._count and (self._draining or self._stopping):
                         self._idle.set()
             finally:
@@ -282,13 +331,8 @@ class RpcFrontActor:
                 self._alarms.clear(self._wake_up)
                 for slot in self._all_slots():
                     self._alarms.clear(slot.wake)
-
-    async def _gather(self) -> list[FrontMessage]:
-        """Take the messages after the sockets have been read once more. Trio runs the tasks of a turn in any order."""
-        await trio.lowlevel.checkpoint()
-        await trio.lowlevel.checkpoint()
-        self._waits.end_gathering()
-        return self._inbox.clear()
+                while self._batches:
+                    self._batches.popitem()[0].drop_runs()
 
     async def _tell_members(self) -> None:
         async for members in self._members.eventual_values():
@@ -317,18 +361,16 @@ class RpcFrontActor:
                         self._queue(message.connection, request, nursery)
                     else:
                         self._control(message.connection, request)
-            case Forwarded() if isinstance(message.subject, list):
-                self._waits.take(message, message.subject)
-            case RunEarly():
-                self._waits.run_early(message)
+            case Forwarded():
+                self._waits.take(message)
             case BatchAnswers():
                 self._waits.answered(message)
-            case SessionBack(session, _Slot() as slot):
-                slot.session, slot.alone = session, None
+            case SessionBack(_, _Slot() as slot):
+                slot.alone = None
                 self._startable.append(slot)
             case WakeSession(connection, session_id):
                 if (woken := self._slots.get(connection, {}).get(session_id)) is not None:
-                    self._look_at_deadlines(woken)
+                    self._wake(woken)
             case Disconnect(connection):
                 for gone in self._slots.pop(connection, {}).values():
                     self._close(gone, _busy("the session is closed"))
@@ -336,48 +378,16 @@ class RpcFrontActor:
                 self._waits.follow(None if leader is None else (leader, term))
             case LinkBroken(peer):
                 self._waits.link_broke(peer)
-            case WakeUp() | Forwarded() | SessionBack():
-                self._waits.give_up(trio.current_time())
+            case WakeUp() | SessionBack():
+                self._waits.give_up(now := self._now())
+                if now >= self._deadline:
+                    self._look_at_deadlines(now)
                 for each in self._all_slots() if self._draining or self._stopping else ():
                     if self._stopping:
                         self._close(each, ShuttingDownError.of_node())
                     self._startable.append(each)
             case _:
                 assert_never(message)
-
-    async def _work(self) -> None:
-        """Continue the short statements that have their answers, then begin new statements."""
-        is_busy = self._services.scheduler.is_busy
-        if self._waits.ready:
-            ready, self._waits.ready, now = self._waits.ready, [], self._now()
-            for statement, answer in ready:
-                if is_busy():
-                    await self._pause()
-                if statement.slot.short is not statement:
-                    continue
-                effect = statement.session.effect
-                if type(answer) is RunEarly and type(effect) is EarlyQuery:
-                    try:
-                        effect.run_early(answer.view)
-                    except Exception as error:
-                        self._continue(statement, error)
-                else:
-                    if type(effect) in _FRESH_VIEWS:
-                        statement.session.took_view(now)
-                    self._continue(statement, answer)
-        if self._startable:
-            startable, self._startable, self._time = self._startable, [], self._now()
-            refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
-            for slot in startable:
-                if is_busy():
-                    await self._pause()
-                if slot.session is not None and slot.short is None:
-                    self._start_next(slot, slot.session, refusal)
-
-    async def _pause(self) -> None:
-        self._send_replies()
-        await trio.lowlevel.checkpoint()
-        self._time = self._now()
 
     def _refuse(self, connection: Connection, request: StatementRequest, error: MyNodeError) -> None:
         self._send_replies()
@@ -434,7 +444,7 @@ class RpcFrontActor:
         soon = trio.lowlevel.current_trio_token().run_sync_soon
         session = self._make_session(session_id, connection, wake)
         slot = _Slot(session_id, connection, Inbox(1), wake, session)
-        session.session.observed(lambda: trio.current_time() - session.started, cancel)
+        session.session.observed(lambda: trio.current_time() - session.activity.started, cancel)
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count += 1
         nursery.start_soon(run_session, slot.task, self._services)
@@ -447,112 +457,293 @@ class RpcFrontActor:
         self._interrupt(slot, Reason.STOP)
         self._startable.append(slot)
 
-    def _end(self, slot: _Slot, session: OpenSession) -> None:
+    def _end(self, slot: _Slot) -> None:
         slots = self._slots.get(slot.connection, {})
         if slots.get(slot.id) is slot:
             del slots[slot.id]
-        slot.session = None
+        slot.has_ended = True
         slot.task.close()
         self._alarms.clear(slot.wake)
         self._count -= 1
-        session.close()
+        slot.session.close()
 
-    def _look_at_deadlines(self, slot: _Slot) -> None:
-        now, slot.alarm = self._now(), inf
-        if slot.short is not None:
-            if now >= (deadline := slot.short.session.deadline(slot.short.request)):
-                self._interrupt(slot, Reason.TIME)
-            else:
-                self._wake_by(slot, deadline)
-        elif slot.session is not None:
-            slot.session.release_idle(now)
+    def _wake(self, slot: _Slot) -> None:
+        """If a statement runs, its end sets the alarm again."""
+        slot.alarm = inf
+        if slot.short is None and slot.alone is None:
+            slot.session.release_idle(self._now())
             self._startable.append(slot)
 
-    def _wake_by(self, slot: _Slot, deadline: float) -> None:
-        if deadline < slot.alarm:
+    def _rest(self, slot: _Slot) -> None:
+        """The session has no statement to run."""
+        if slot.is_closed or (self._draining and not slot.session.is_in_transaction):
+            self._end(slot)
+        elif (deadline := slot.session.idle_until()) < slot.alarm:
             slot.alarm = deadline
             self._alarms.set(slot.wake, deadline)
 
-    def _interrupt(self, slot: _Slot, reason: Reason) -> None:
-        """End the running statement early, if there is one. Only one that runs alone can tell its client why."""
-        if slot.short is not None:
-            self._waits.forget(slot.short)
-            self._continue(slot.short, NeedsSessionError("the statement must end early"))
-        if slot.alone is not None:
-            slot.alone.request(reason)
+    # --- a batch ------------------------------------------------------------------------------------------------------
 
-    # --- statements ---------------------------------------------------------------------------------------------------
+    async def _work(self) -> None:
+        """One batch: the statements that have their answers, and those that can begin."""
+        now, statements = self._now(), list[ShortStatement]()
+        ready, self._waits.ready = self._waits.ready, []
+        for waiter, answer in ready:
+            if isinstance(waiter, QueryBatch):
+                await self._answer_queries(waiter, answer)
+            elif waiter.slot.short is waiter:
+                self._take_answer(waiter, answer, now)
+                statements.append(waiter)
+        if self._startable and (at_once := self._begin_all(statements)) is not None:
+            await self._run_queries(at_once, self._services.access.newest_view)
+            self._end_queries(at_once)
+        if statements:
+            await self._in_turns(each_in_turn(statements, _advance, _rest_of), self._hand_over_stack)
+            now = self._now()
+            for each in statements:
+                if each.slot.short is each:
+                    self._follow(each, now)
 
-    def _start_next(self, slot: _Slot, session: OpenSession, refusal: MyNodeError | None) -> None:
-        """Begin the next statement of an idle session, or let it rest."""
-        if slot.waiting:
-            request = slot.waiting.popleft()
-            if refusal is not None and not session.is_in_transaction:
-                self._refuse(slot.connection, request, refusal)
-            elif request.runs_ahead and session.succeeded != request.sequence - 1:
-                self._refuse(slot.connection, request, InFailedTransactionError("the statement before it failed"))
+    def _begin_all(self, statements: list[ShortStatement]) -> QueryBatch | None:
+        """Begin the next statement of each idle session. Returns the queries that need not wait for a view."""
+        startable, self._startable, waits = self._startable, [], self._waits
+        now, version = self._now(), self._services.access.newest_view.version
+        refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
+        at_once: QueryBatch | None = None
+        for slot in startable:
+            if slot.short is not None or slot.alone is not None or slot.has_ended:
+                continue
+            if not slot.waiting:
+                self._rest(slot)
+                continue
+            session, request = slot.session, slot.waiting.popleft()
+            if (refusal is not None or request.runs_ahead) and self._refuses(slot, request, refusal):
+                continue
+            slot.newest = request.sequence
+            if slot.pipelined and session.is_in_transaction:
+                slot.pipelined -= 1
             else:
-                self._start(slot, session, request)
-                return
-            self._startable.append(slot)
-        elif slot.is_closed or (self._draining and not session.is_in_transaction):
-            self._end(slot, session)
+                slot.round, slot.pipelined = waits.round, len(slot.waiting)
+            if slot.connection.overflow or not request.timeout_ms or request.sequence in slot.unwanted:
+                session.begin(now, version)
+                self._begin_alone(slot, request)
+            elif session.ending is not None or (query := session.session.pure_query(request)) is None:
+                session.begin(now, version)
+                slot.short = ShortStatement(slot, request, session.session.execute(request))
+                statements.append(slot.short)
+            else:
+                if query.needs_snapshot and slot.round > waits.confirmed:
+                    batch = self._unasked = self._unasked or self._new_batch(Activity(now, version, SNAPSHOT))
+                else:
+                    batch = at_once = at_once or self._new_batch(Activity(now, version))
+                batch.queries.append(query)
+                slot.short, query.owner, session.backend.activity = query, slot, batch.activity
+        return at_once
+
+    def _refuses(self, slot: _Slot, request: StatementRequest, refusal: MyNodeError | None) -> bool:
+        if refusal is None or slot.session.is_in_transaction:
+            if not request.runs_ahead or slot.session.succeeded == request.sequence - 1:
+                return False
+            refusal = InFailedTransactionError("the statement before it failed")
+        self._refuse(slot.connection, request, refusal)
+        self._startable.append(slot)
+        slot.pipelined = 0
+        return True
+
+    async def _in_turns[T](self, calls: Generator[Overrun[T] | None], take: Callable[[Overrun[T]], None]) -> None:
+        """Make the calls, and let the event loop serve the network when it is due."""
+        with closing(calls):
+            for overrun in calls:
+                if overrun is not None:
+                    take(overrun)
+                if self._services.scheduler.is_busy():
+                    self._send_replies()
+                    await trio.lowlevel.checkpoint()
+
+    def _flush(self) -> None:
+        """Send the requests of all that wait."""
+        batch, self._unasked = self._unasked, None
+        if batch is not None:
+            self._waits.begin(batch, SNAPSHOT)
+            self._deadline = min(self._deadline, *[each.owner.session.deadline(each.request) for each in batch.queries])
+        self._waits.flush(batch if batch is not None and len(batch.queries) >= FEWEST_GUESSING else None)
+
+    # --- statements with steps ----------------------------------------------------------------------------------------
+
+    def _take_answer(self, short: ShortStatement, answer: Answer, now: float) -> None:
+        session, statement = short.slot.session, short.statement
+        if type(answer) is ReadView and type(statement.effect) is not Lock:
+            session.took_view(now)
+        if session.timeouts.logged_s < inf:
+            session.note_wait(statement.effect, now - short.since)
+        statement.effect, statement.answer = None, answer
+
+    def _follow(self, short: ShortStatement, now: float) -> None:
+        """Carry out the effect that the statement has reached, or let its task do that."""
+        slot, statement, waits = short.slot, short.statement, self._waits
+        session, effect, short.since = slot.session, statement.effect, now
+        if type(effect) is Emit and effect.reply.is_final and _is_small(effect.reply):
+            statement.advance()
+            invariant(statement.has_ended and statement.failure is None, "nothing follows the final reply")
+            session.end(now, short.request, effect.reply)
+            self._reply(slot, effect.reply)
+            if session.is_holding and not slot.waiting:
+                self._startable.append(slot)
+        elif type(effect) is Limit:
+            waits.ready.append((short, None))
+        elif not isinstance(effect, SHARED):
+            self._hand_over(slot, short.request, paced(statement.rest()))
+        elif self._has_view_for(slot, effect):
+            waits.ready.append((short, self._services.access.newest_view))
         else:
-            self._wake_by(slot, session.idle_until())
+            session.activity.effect = effect
+            session.send_releases()
+            self._deadline = min(self._deadline, session.deadline(short.request))
+            waits.begin(short, effect)
 
-    def _start(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
-        slot.newest = request.sequence
-        session.begin(self._time)
-        is_unwanted = request.sequence in slot.unwanted
-        counts = None if is_unwanted or slot.connection.overflow else session.session.if_short(request)
-        if counts is None:
-            self._hand_over(slot, session, request)
-            if is_unwanted:
-                self._interrupt(slot, Reason.CANCEL)
-            return
-        steps = session.session.run_short(request, counts)
-        statement = slot.short = ShortStatement(slot, session, request, counts, steps)
-        self._continue(statement, None)
-        if slot.short is statement and (deadline := session.deadline(request)) < slot.alarm:
-            self._wake_by(slot, deadline)
+    def _has_view_for(self, slot: _Slot, effect: object) -> bool:
+        if type(effect) is OpenView:
+            return self._services.access.newest_view.version >= effect.at_least
+        return type(effect) is OpenFreshView and effect.since_arrival and slot.round <= self._waits.confirmed
 
-    def _hand_over(self, slot: _Slot, session: OpenSession, request: StatementRequest) -> None:
-        slot.session, slot.alone = None, Interruption()
-        slot.task.post(RunAlone(session, request, slot.alone, slot))
-
-    def _continue(self, statement: ShortStatement, answer: Answer) -> None:
-        """Run a short statement to its next wait, or to its end. An error as the answer is raised in its steps."""
-        steps, session, slot = statement.steps, statement.session, statement.slot
-        reply: StatementReply | None = None
-        try:
-            effect = steps.throw(answer) if isinstance(answer, Exception) else steps.send(answer)
-            while type(effect) is OpenView and (view := self._services.access.newest_view).version >= effect.at_least:
-                effect = steps.send(view)
-        except StopIteration as stop:
-            reply = stop.value
-        except MyNodeError as error:
-            reply = session.session.short_failed(statement.request, statement.counts, error)
-        except Exception as error:  # If it comes again when the statement runs alone, the client gets it.
-            log.error("internal error", sql=statement.counts.text, exception=without_message(error))
-        else:
-            last, session.effect = session.effect, effect
-            if type(effect) is Lock or type(last) is OpenView:  # The latter may have brought a stored timeout.
-                self._wake_by(slot, session.deadline(statement.request))
-            if session.locks.releases:
-                session.send_releases()
-            self._waits.begin(statement, effect)
-            return
+    def _reply(self, slot: _Slot, reply: StatementReply) -> None:
         slot.short = None
-        if reply is None:
-            self._hand_over(slot, session, statement.request)
-            return
-        self._time = self._now()
-        session.end(self._time, reply, statement.counts)
         self._replies[slot.connection].append(reply)
         if slot.waiting or slot.is_closed or self._draining:
             self._startable.append(slot)
-        elif session.is_holding and (until := session.idle_until()) < slot.alarm:
-            self._wake_by(slot, until)
+
+    # --- pure queries -------------------------------------------------------------------------------------------------
+
+    def _new_batch(self, activity: Activity) -> QueryBatch:
+        self._batches[batch := QueryBatch(activity)] = None
+        return batch
+
+    async def _answer_queries(self, batch: QueryBatch, answer: Answer) -> None:
+        if isinstance(answer, Guess):
+            await self._run_queries(batch, answer.view)
+            return
+        if not isinstance(answer, ReadView):  # Their steps ask again, and report the error.
+            batch.drop_runs()
+        elif batch.version != answer.version:
+            await self._run_queries(batch, answer)
+        self._end_queries(batch)
+
+    async def _run_queries(self, batch: QueryBatch, view: ReadView) -> None:
+        if batch.version is not None:
+            batch.drop_runs()
+        batch.version = view.version
+        await self._in_turns(each_in_turn(batch.queries, self._query_runner(view).run, _rest_of_query), batch.keep)
+
+    def _end_queries(self, batch: QueryBatch) -> None:
+        """Answer the queries that have their rows, and count them. The others go on with their steps."""
+        self._batches.pop(batch, None)
+        now, activity = self._now(), batch.activity
+        seconds = activity.took_s = now - activity.started
+        alike: dict[tuple[Plan, str, int], list[OpenSession]] = {}
+        for query in batch.queries:
+            slot: _Slot = query.owner
+            session, request, completion = slot.session, query.request, query.completion
+            if completion is None:
+                self._decline(slot, query, batch.overruns.get(query), now)
+                continue
+            columns = query.plan.prepared.columns or None
+            self._reply(slot, query.runner.last_reply(request, query.version, columns, query.rows, completion))
+            session.succeeded = request.sequence
+            alike.setdefault((query.plan, request.sql, completion.rows_affected), []).append(session)
+            if session.is_holding:
+                if query.needs_snapshot:
+                    session.took_view(now)
+                session.send_releases()
+                if slot.alarm == inf:
+                    self._startable.append(slot)
+        for (_, _, rows), sessions in alike.items():
+            sessions[0].session.count(seconds, rows, None, len(sessions))
+            for session in sessions if seconds >= sessions[0].timeouts.logged_s else ():
+                session.note_wait(activity.effect, seconds if activity.effect else 0)
+                session.log_slow(seconds)
+
+    def _decline(self, slot: _Slot, query: Query, overrun: Overrun[Query] | None, now: float) -> None:
+        session, request = slot.session, query.request
+        if overrun is None:
+            query.drop_run()
+            session.begin(session.activity.started, session.activity.version)
+            slot.short = ShortStatement(slot, request, session.session.execute(request), now)
+            self._waits.ready.append((slot.short, None))
+        else:
+            session.leave_batch(now if query.needs_snapshot else None)
+            self._hand_over(slot, request, overrun.steps, overrun.effect)
+
+    # --- going on alone -----------------------------------------------------------------------------------------------
+
+    def _begin_alone(self, slot: _Slot, request: StatementRequest) -> None:
+        self._hand_over(slot, request, paced(slot.session.session.execute(request).rest()))
+        if request.sequence in slot.unwanted:
+            self._interrupt(slot, Reason.CANCEL)
+
+    def _hand_over(
+        self, slot: _Slot, request: StatementRequest, steps: Generator[Any, object], effect: object = None
+    ) -> None:
+        slot.short, slot.alone, slot.pipelined = None, Interruption(), 0
+        if not slot.task.post(RunAlone(slot.session, request, steps, effect, slot.alone, slot)):
+            steps.close()  # The node is being cancelled.
+
+    def _hand_over_stack(self, overrun: Overrun[ShortStatement]) -> None:
+        self._hand_over(overrun.item.slot, overrun.item.request, overrun.steps, overrun.effect)
+
+    def _look_at_deadlines(self, now: float) -> None:
+        self._deadline = inf
+        for slot in self._all_slots():
+            if (short := slot.short) is None:
+                continue
+            if (deadline := slot.session.deadline(short.request)) <= now:
+                self._interrupt(slot, Reason.TIME)
+            else:
+                self._deadline = min(self._deadline, deadline)
+
+    def _interrupt(self, slot: _Slot, reason: Reason) -> None:
+        """End the running statement early, if there is one. Its task tells it why, at the effect for which it waits."""
+        match short := slot.short:
+            case ShortStatement(request=request, statement=statement):
+                self._waits.forget(short)
+                if type(statement.effect) is RunInBatch:
+                    statement.effect, statement.answer = None, Returned(is_unsure=True)
+                self._hand_over(slot, request, paced(statement.rest()))
+            case Query(request=request):
+                self._take_out(short)
+                short.drop_run()
+                slot.session.begin(slot.session.activity.started, slot.session.activity.version)
+                self._begin_alone(slot, request)
+        if slot.alone is not None:
+            slot.alone.request(reason)
+
+    def _take_out(self, query: Query) -> None:
+        for batch in [each for each in self._batches if query in each.queries]:
+            batch.queries.remove(query)
+            if (overrun := batch.overruns.pop(query, None)) is not None:
+                overrun.steps.close()
+            if not batch.queries:
+                del self._batches[batch]
+                self._waits.forget(batch)
+                self._unasked = None if self._unasked is batch else self._unasked
+
+
+def _advance(short: ShortStatement) -> None:
+    short.statement.advance()
+
+
+def _rest_of(short: ShortStatement) -> Steps[None]:
+    return short.statement.rest()
+
+
+def _rest_of_query(query: Query) -> Steps[None]:
+    slot: _Slot = query.owner
+    return slot.session.session.go_on(query).rest()
+
+
+def _is_small(reply: StatementReply) -> bool:
+    """Nothing waits for the client in a batch, so the queue of its connection must not get large replies from it."""
+    rows = reply.rows
+    return not rows or (isinstance(rows, (list, tuple)) and estimated_bytes(rows) <= SHORT_ROWS_BYTES)
 
 
 def _busy(why: str) -> NodeBusyError:

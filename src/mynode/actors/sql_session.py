@@ -1,8 +1,7 @@
-"""sql_session: one task per SQL session. It runs the statements that run alone, and carries out their effects."""
+"""sql_session: one task per SQL session. It takes over the statements that do not fit into a batch."""
 
 from __future__ import annotations
 
-from collections.abc import Mapping
 from dataclasses import replace
 from hashlib import blake2b
 from math import inf
@@ -30,18 +29,18 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.frozen import Frozen
-from mynode.base.invariant import unreachable, without_message
-from mynode.base.pausing import GoOn, NodeRequest, Pause, paced
+from mynode.base.invariant import without_message
+from mynode.base.pausing import GoOn, NodeRequest, Pause
 from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.relation.counter_records import WriteState
 from mynode.session.api import ErrorInfo, StatementReply
+from mynode.session.batch_messages import Returned
 from mynode.session.effects import (
     Answer,
     Backoff,
     CollectMarks,
-    EarlyQuery,
     Emit,
     Limit,
     Lock,
@@ -50,7 +49,6 @@ from mynode.session.effects import (
     Propose,
     RunInBatch,
     SessionEffect,
-    ShortEffect,
 )
 from mynode.session.transaction_block import view_too_old
 from mynode.sql.syntax.masking import without_literals
@@ -61,14 +59,6 @@ log = structlog.get_logger(__name__)
 CLEAN_UP_PATIENCE_S: Final = 1.0
 """How long a statement that was ended early waits for the entry that makes this final."""
 _BULK_COMMANDS: Final = StageCommand, FoldCommand
-_WAITS: Final[Mapping[type, str]] = {
-    OpenView: "view_ms",
-    OpenFreshView: "view_ms",
-    Propose: "commit_ms",
-    Lock: "locks_ms",
-    Emit: "client_ms",
-}
-"""Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
 
 
 class Services(Frozen):
@@ -88,14 +78,17 @@ async def run_session(inbox: Inbox[RunAlone], services: Services) -> None:
     try:
         while True:
             for job in await inbox.drain():
-                await _Statement(job, services).run()
+                await _Alone(job, services).run(job)
                 services.front.post(SessionBack(job.session, job.slot))
                 del job  # Its request may be long.
     except trio.EndOfChannel, trio.ClosedResourceError:
         return
+    finally:
+        for job in inbox.close():
+            job.steps.close()
 
 
-class _Statement:
+class _Alone:
     """One statement. It gets exactly one final reply, whatever happens.
 
     It can end early by its deadline, by a cancellation, or because the node stops. If it is waiting for the outcome of
@@ -111,19 +104,20 @@ class _Statement:
         self._services = services
         self._final: StatementReply | None = None
         self._setvals: dict[int, bytes] = {}
-        self._limit_ms = 1000 * job.session.timeouts.statement_s or inf
+        self._limit_ms = job.session.limit_ms
 
-    async def run(self) -> None:
+    async def run(self, job: RunAlone) -> None:
         opened, request, services = self._open, self._request, self._services
-        steps = paced(opened.session.execute(request))
         if not request.timeout_ms:
             self._interruption.request()
         self._set_deadline()
         try:
-            if services.scheduler.is_busy() and not await self._gets_first_turn():
-                opened.connection.refuse(request, self._why_interrupted())
-            else:
-                await drive(steps, self._perform if opened.timeouts.logged_s == inf else self._perform_timed)
+            if job.effect is None and services.scheduler.is_busy():
+                with self._until_interrupted():  # Its steps must still run, to end a transaction or settle an entry.
+                    await services.scheduler.begin(opened.take_seat())
+            await drive(
+                job.steps, self._perform if opened.timeouts.logged_s == inf else self._perform_timed, job.effect
+            )
         except Exception as error:
             failure = error if isinstance(error, MyNodeError) else None
             if failure is None:
@@ -136,17 +130,8 @@ class _Statement:
         finally:
             services.alarms.clear(self._interruption.request)
             self._interruption.stop_waiting = None
-            opened.session.data.backend.is_terminated = False
-            steps.close()
-            opened.end(trio.current_time(), self._final)
-            if request.is_bulk and self._final is not None and self._final.completion is not None:
-                opened.session.count_calls(self._final.completion.runs - 1)
-
-    async def _gets_first_turn(self) -> bool:
-        """If not, the statement is refused. But only its session can fail or end a transaction, or settle an entry."""
-        with self._until_interrupted() as scope:
-            await self._services.scheduler.begin(self._open.take_seat())
-        return not scope.cancelled_caught or self._open.is_in_transaction or self._open.session.is_unsure(self._request)
+            job.steps.close()
+            opened.end(trio.current_time(), request, self._final)
 
     # --- ending early -------------------------------------------------------------------------------------------------
 
@@ -160,7 +145,7 @@ class _Statement:
     @property
     def _deadline(self) -> float:
         """The statement's deadline, given the limits of its client, its session and the node."""
-        return self._open.started + min(self._request.timeout_ms, self._limit_ms) / 1000
+        return self._open.activity.started + min(self._request.timeout_ms, self._limit_ms) / 1000
 
     def _set_deadline(self) -> None:
         if self._interruption.reason is None:
@@ -198,13 +183,17 @@ class _Statement:
             return QueryCanceledError("canceling statement due to statement timeout", detail=detail)
         waited = f"within {client_ms / 1000:g} s"
         is_behind = self._services.access.newest_view.version < self._request.floor  # as a node that is cut off stays
-        if isinstance(self._open.effect, OpenFreshView) or (is_behind and isinstance(self._open.effect, OpenView)):
+        if isinstance(self._open.activity.effect, OpenFreshView) or (
+            is_behind and isinstance(self._open.activity.effect, OpenView)
+        ):
             return NoQuorumError(
                 f"no quorum: the leader could not be confirmed {waited}",
                 hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
             )
         hint = (
-            "It was waiting for a lock; pg_locks shows who holds it." if isinstance(self._open.effect, Lock) else None
+            "It was waiting for a lock; pg_locks shows who holds it."
+            if isinstance(self._open.activity.effect, Lock)
+            else None
         )
         return QueryCanceledError(f"canceling statement due to statement timeout: not done {waited}", hint=hint)
 
@@ -215,12 +204,12 @@ class _Statement:
         try:
             return await self._perform(effect)
         finally:
-            self._open.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * (trio.current_time() - began))
+            self._open.note_wait(effect, trio.current_time() - began)
 
     async def _perform(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
         """Carry out an effect. The common effects avoid a cancel scope, which would double their cost."""
         opened, interruption, access = self._open, self._interruption, self._services.access
-        opened.effect = effect
+        opened.activity.effect = effect
         opened.send_releases()
         if opened.seat is not None and not isinstance(effect, Pause):
             self._services.scheduler.leave(opened.seat)
@@ -273,7 +262,7 @@ class _Statement:
         raise self._why_interrupted()
 
     async def _wait_for(
-        self, effect: OpenView | ShortEffect | CollectMarks | Emit | Limit | Pause | NodeRequest | Backoff
+        self, effect: OpenView | RunInBatch | CollectMarks | Emit | Limit | Pause | NodeRequest | Backoff
     ) -> Answer:
         opened, services = self._open, self._services
         match effect:
@@ -287,8 +276,8 @@ class _Statement:
                     await opened.connection.put(reply)
                 finally:
                     opened.sending = None
-            case Limit(timeout_ms):
-                self._limit_ms = timeout_ms or inf
+            case Limit():
+                self._limit_ms = opened.limit_ms
                 self._set_deadline()
             case Pause():
                 await services.scheduler.next(opened.take_seat())
@@ -299,8 +288,8 @@ class _Statement:
                 return result
             case Backoff(attempt):
                 await back_off(attempt, services.random)
-            case RunInBatch() | EarlyQuery():
-                unreachable("a statement that runs alone is not part of a batch")
+            case RunInBatch():
+                return Returned(is_unsure=False)
             case _:
                 assert_never(effect)
         return None

@@ -29,10 +29,10 @@ class Durations:
         """How many durations there were."""
         return sum(self.counts)
 
-    def add(self, seconds: float) -> None:
-        """Count one duration."""
-        self.counts[bisect_left(BOUNDS_S, seconds)] += 1
-        self.total_s += seconds
+    def add(self, seconds: float, times: int = 1) -> None:
+        """Count a duration so many times."""
+        self.counts[bisect_left(BOUNDS_S, seconds)] += times
+        self.total_s += times * seconds
 
 
 @dataclass(slots=True)

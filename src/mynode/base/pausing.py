@@ -48,18 +48,16 @@ class _Clock:
     Attributes:
         now: returns the time.
         turn: the length of a turn.
-        short_turns: how many turns may begin in `without_pause`.
         due: no turn ends before this time, so most calls of `pause_if_due` only compare it. (If several threads take
             turns, a turn may last twice as long.)
     """
 
-    __slots__ = ("due", "now", "short_turns", "turn")
+    __slots__ = ("due", "now", "turn")
 
     def __init__(self) -> None:
         self.now: Callable[[], float] = perf_counter
         self.turn: float = TURN_S
         self.due: float = 0
-        self.short_turns = 1
 
 
 _clock: Final = _Clock()
@@ -90,39 +88,33 @@ def _look_closer() -> None:
     worker = getcurrent()
     if isinstance(worker, _Worker):
         worker.pause_if_due()
-    elif _idle.turns_left == 0:
-        raise TooLongError("the work needs a pause")
     else:
-        _idle.turns_left -= 1
         _clock.due = _clock.now() + _clock.turn  # later turns end after this time, and the next calls are fast
 
 
 class TooLongError(MyNodeError):
-    """See `without_pause`."""
+    """See `without_waits`."""
 
 
-def without_pause[*Arguments, T](work: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
-    """Call `work` outside `paced`. It ends with `TooLongError` after one or two turns, instead of pausing."""
-    _idle.turns_left = _clock.short_turns
+def without_waits[T](most_pauses: float, work: Callable[[], T]) -> T:
+    """Call `work`. It ends with `TooLongError` instead of waiting, or of pausing more often than this.
+
+    Inside another such call, the pauses of `work` do not count for the outer one.
+    """
+    worker = getcurrent()
+    if not isinstance(worker, _Worker):
+        return work()
+    outer, worker.pauses_left = worker.pauses_left, most_pauses
     try:
-        return work(*arguments)
+        return work()
     finally:
-        _idle.turns_left = -1
+        worker.pauses_left = outer
 
 
 def can_wait() -> bool:
-    """Whether the work runs under `paced`."""
-    return isinstance(getcurrent(), _Worker)
-
-
-def is_hurried() -> bool:
-    """Whether the work runs in `without_pause`."""
-    return _idle.turns_left >= 0 and not can_wait()
-
-
-def turns_passed() -> float:
-    """The time, in lengths of a turn."""
-    return _clock.now() / _clock.turn
+    """Whether the work runs under `paced`, and not in `without_waits`."""
+    worker = getcurrent()
+    return isinstance(worker, _Worker) and worker.pauses_left is None
 
 
 class NodeRequest(Frozen):
@@ -137,11 +129,11 @@ def wait_for(effect: object) -> Any:
     """Yield an effect from any depth of the call stack, as if the generator under `paced` had. Returns its answer.
 
     Raises:
-        TooLongError: the work does not run under `paced`, and so cannot wait.
+        TooLongError: the work cannot wait; see `can_wait`.
         MyNodeError: the effect failed, or the statement was ended meanwhile.
     """
     worker = getcurrent()
-    if not isinstance(worker, _Worker):
+    if not isinstance(worker, _Worker) or worker.pauses_left is not None:
         raise TooLongError("the work needs to wait")
     return worker.wait_for(effect)
 
@@ -275,20 +267,26 @@ class _Worker(greenlet):
         error: what the last generator raised instead.
         loans: see `borrowed`.
         end: the reason why the statement was ended during a pause in `empty`, until it can be raised.
+        pauses_left: given in `without_waits`.
     """
 
     due: float
     result: Any = None
     error: BaseException | None = None
     end: BaseException | None = None
+    pauses_left: float | None = None
     loans: Mapping[object, Any] = _NO_LOANS
 
     def pause_if_due(self) -> None:
         self._raise_end()
-        if _clock.now() >= self.due:
-            self.parent.switch(_PAUSE)
-        else:
+        if _clock.now() < self.due:
             _clock.due = self.due
+            return
+        if self.pauses_left is not None:
+            if self.pauses_left < 1:
+                raise TooLongError("the work needs another pause")
+            self.pauses_left -= 1
+        self.parent.switch(_PAUSE)
 
     def wait_for(self, effect: object) -> Any:
         self._raise_end()
@@ -358,8 +356,6 @@ class _Idle(threading.local):
 
     def __init__(self) -> None:
         self.workers: list[_Worker] = []
-        self.turns_left = -1
-        """How many more turns may begin in `without_pause`; negative outside of it."""
 
 
 _idle: Final = _Idle()
@@ -407,16 +403,72 @@ def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[E
             workers.append(worker)
 
 
+class Overrun[T](Frozen):
+    """A call of `each_in_turn` that has not ended. It waits for the answer to `effect`, which `steps` take."""
+
+    item: T
+    effect: Any
+    steps: Generator[Any, Any]
+
+
+def each_in_turn[T](
+    items: Iterable[T], work: Callable[[T], None], rest: Callable[[T], Generator[Any, Any]]
+) -> Generator[Overrun[T] | None]:
+    """Call `work` for each item, all on one stack. Yields None when other tasks may run.
+
+    A call that waits, or that lasts for a whole turn, keeps that stack and is yielded as an `Overrun`. Nothing is
+    undone: whoever takes it drives its steps like those of `paced`. They end the call, and go on with `rest(item)`.
+    The other items get a new stack.
+    """
+    left = iter(items)
+    while True:
+        calls = _Calls[T]()
+        steps, paused = paced(calls.make(left, work, rest)), None
+        for effect in steps:
+            if calls.item is not None and (effect is not _PAUSE or calls.item is paused):
+                calls.is_overrun = True
+                yield Overrun(calls.item, effect, steps)
+                break
+            paused = calls.item
+            try:
+                yield None
+            except GeneratorExit:
+                steps.close()
+                raise
+        else:
+            return
+
+
+class _Calls[T]:
+    """The calls of `each_in_turn` on one stack. `item` is that of the running one."""
+
+    item: T | None = None
+    is_overrun = False
+
+    def make(
+        self, items: Iterator[T], work: Callable[[T], None], rest: Callable[[T], Generator[Any, Any]]
+    ) -> Generator[Any, Any]:
+        for item in items:
+            self.item = item
+            work(item)
+            if self.is_overrun:
+                del items  # The others must not stay in memory for as long as this one runs.
+                return (yield from rest(item))
+            if _clock.now() >= _clock.due:
+                self.item = None
+                _look_closer()
+        return None
+
+
 @contextmanager
 def counted_turns(calls: int) -> Iterator[None]:
     """In this block, let a turn last for a number of calls of `pause_if_due` instead of a time, so that runs are exact.
 
     For tests and simulations that have the process to themselves.
     """
-    now, turn, short_turns = _clock.now, _clock.turn, _clock.short_turns
-    _clock.short_turns = max(1, 1_000 // calls)  # One tiny turn would not be enough to plan a short statement.
+    now, turn = _clock.now, _clock.turn
     _clock.now, _clock.turn, _clock.due = count().__next__, calls, 0
     try:
         yield
     finally:
-        _clock.now, _clock.turn, _clock.due, _clock.short_turns = now, turn, 0, short_turns
+        _clock.now, _clock.turn, _clock.due = now, turn, 0

@@ -140,6 +140,8 @@ from mynode.relation.roles import Roles, id_of
 from mynode.session.batch import Batches
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.session.data import SessionRegistry
+from mynode.session.plans import Plans
+from mynode.session.queries import QueryRunner
 from mynode.session.session import Session
 from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.work_memory import Allowance
@@ -320,7 +322,13 @@ class Node:
                 load=Load(self._surroundings.processor_s),
                 random=random,
             ),
-            shared=self.registry.shared,
+            query_runner=partial(
+                QueryRunner,
+                engine=self._engine,
+                plans=Plans(self._engine, self.registry.plans),
+                now=self.clock.now,
+                random=random,
+            ),
             make_session=self._make_session,
             is_ready=lambda: self.node_id in self.raft.membership.voters,
             members=self.raft.known_members,
@@ -553,6 +561,7 @@ class Node:
         connection.pid = session.data.number
         send = partial(connection.signal, session_id)
         session.data.backend.attach(session_id, send, connection.client, self.clock.now())
+        connection.client.cursors = session.data.cursors.by_name
         return OpenSession(
             session,
             connection,

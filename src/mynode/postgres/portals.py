@@ -5,7 +5,7 @@
 | nothing follows it but Sync         | a normal statement: the client cannot fetch the rows after the limit         |
 | a query in an open transaction      | a cursor of the session (`session.cursors`), which the next Execute continues|
 | another statement in a transaction  | a normal statement: the rows after the limit wait here                       |
-| a short query without a portal name | the same, if the session prefers that (`session.short_statements`)           |
+| a short query without a portal name | the same, if it is pure (`session.queries`)                                  |
 
 A query has the snapshot of its `Bind`. Usually `Execute` follows at once; otherwise `open` makes it a cursor.
 

@@ -21,12 +21,6 @@ from mynode.sql.binding.privileges import database_named, denied, has_privilege
 from mynode.sql.functions.backends import BackendRow
 
 
-def must_count(backend: Backend, catalog: Catalog, user: str, name: str) -> bool:
-    """Whether `admit` would have to wait for the other nodes. Raises `InvalidCatalogNameError`."""
-    database = database_named(catalog, name)
-    return backend.database != database.name and _is_limited(catalog.roles.get(user), database)
-
-
 def admit(backend: Backend, catalog: Catalog, user: str, name: str, now: datetime) -> str:
     """Let the session into the database with this name or alias, unless it is there. Returns its own name.
 

@@ -32,6 +32,7 @@ from __future__ import annotations
 from collections.abc import Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
+from datetime import datetime
 from functools import partial
 from itertools import chain, count
 from random import Random
@@ -59,12 +60,12 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.keys import routines_range, shared_schemas_ranges
 from mynode.session import as_of as old_views
-from mynode.session import index_build
+from mynode.session import group_commit, index_build
 from mynode.session.api import StatementRequest
 from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
-from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view
+from mynode.session.steps import SNAPSHOT, Steps, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.functions.system import Segment
@@ -143,7 +144,7 @@ class Autocommit:
 
     def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
-        view = yield from open_view(OpenFreshView())
+        view = yield from open_view(SNAPSHOT)
         runner, now = self._runner, self._runner.now()
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
@@ -159,10 +160,36 @@ class Autocommit:
             if not (may_write and request.is_retry):
                 raise
             is_write = True  # The error must keep an older attempt from committing.
-        if is_write:
-            yield from self.write(request, parsed, is_fresh=True)
-        else:
+        if not is_write:
             yield from runner.stream(request, parsed, transaction, now)
+        elif request.is_retry or not (yield from self._with_routines(request, parsed, transaction, now)):
+            yield from self.write(request, parsed, is_fresh=True)
+
+    def _with_routines(
+        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
+    ) -> Steps[bool]:
+        """Routines are VOLATILE by default, although many only read. So the batcher gets the query only if they write.
+
+        Returns whether it has been answered.
+        """
+        runner = self._runner
+        prepared = runner.prepared(request, parsed, transaction)
+        if not (prepared.uses_routines and prepared.may_only_read) or runner.has_late_arguments(request):
+            return False
+        if (result := runner.try_reading(request, prepared, transaction, now)) is not None:
+            yield from runner.send_collected(request, transaction.version, result)
+        elif (reply := (yield from group_commit.write(runner, request))) is not None:
+            yield reply
+        else:
+            return False
+        return True
+
+    def change(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
+        """Run a change of rows or a CALL. It shares the entry of a batch if it is short."""
+        if (reply := (yield from group_commit.write(self._runner, request))) is not None:
+            yield reply
+        else:
+            yield from (self.call if isinstance(parsed.ast, ast.Call) else self.write)(request, parsed)
 
     def write(self, request: StatementRequest, parsed: ParsedStatement, *, is_fresh: bool = False) -> Steps[None]:
         """Run a statement that writes or locks until its changes are committed, or until it fails.
@@ -243,7 +270,7 @@ class Autocommit:
         self, request: StatementRequest, result: Collected, version: Version, *, has_committed: bool
     ) -> Steps[None]:
         try:
-            yield from self._runner.send(request, version, result.columns, result.again())
+            yield from self._runner.send_collected(request, version, result)
         except MyNodeError as error:
             if not has_committed:
                 raise

@@ -6,8 +6,10 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
-from typing import TYPE_CHECKING, Final
+from typing import Final, Protocol
 from weakref import proxy
+
+from msgspec import Struct
 
 from mynode.base.errors import MyNodeError, QueryCanceledError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId, Version
@@ -16,18 +18,20 @@ from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.relation.names import SearchPath
 from mynode.relation.notifications import Channel, Notification, notify
 from mynode.session.api import ClientState, TransactionStatus, short_id
 from mynode.session.host import Host
 from mynode.session.listeners import Listener, Listeners, SendSignal
+from mynode.session.settings import Settings
 from mynode.session.signals import Signal
+from mynode.session.state import SessionState
 from mynode.session.statistics import Statistics
+from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.transactions.advisory import AdvisoryLocks
-
-if TYPE_CHECKING:
-    from mynode.session.data import SessionData
+from mynode.transactions.held_locks import HeldLocks
 
 PIDS_PER_NODE: Final = 2**15
 """Node 1 has the process ids below this number, node 2 the next ones, and so on. All fit into an INTEGER."""
@@ -43,7 +47,7 @@ _WAIT_EVENTS: Final = {
     "Sleep": ("Timeout", "PgSleep"),
     "Emit": ("Client", "ClientWrite"),
     "Propose": ("IPC", "SyncRep"),
-    **dict.fromkeys(("OpenView", "OpenFreshView", "EarlyQuery"), ("IPC", "ReadIndex")),
+    **dict.fromkeys(("OpenView", "OpenFreshView"), ("IPC", "ReadIndex")),
     **dict.fromkeys(("TakeNumbers", "ReadState", "WriteState"), ("IPC", "Sequence")),
 }
 """The type and name of the wait event, by the class of an effect. Its attribute `wait_event` can refine the name."""
@@ -59,6 +63,54 @@ def node_of(pid: int) -> NodeId:
     return pid // PIDS_PER_NODE + 1
 
 
+class SessionFacts(Protocol):
+    """What a `Backend` uses of its session; see `session.data.SessionData`."""
+
+    advisory: AdvisoryLocks
+    block: TransactionBlock | None
+    locks: HeldLocks
+    needs_defaults: bool
+    state: SessionState
+
+    @property
+    def database(self) -> str:
+        """The database in which its statements run."""
+
+    @property
+    def search_path(self) -> SearchPath:
+        """The schemas in which it looks for names."""
+
+    @property
+    def transaction_status(self) -> TransactionStatus:
+        """Whether it is in a transaction, and whether that has failed."""
+
+    @property
+    def user(self) -> str:
+        """The authenticated user."""
+
+    def get(self, name: str) -> str:
+        """The value of a setting."""
+
+    def use(self, settings: Settings) -> None:
+        """Replace all settings."""
+
+
+class Activity(Struct, eq=False):
+    """The run of a statement. All queries of a batch share one, so that none of them has to note these things.
+
+    Attributes:
+        started: when it began, by the node's monotonic clock.
+        version: the node's newest version at that time.
+        effect: what it waits for, or has last waited for.
+        took_s: how long it has run; None until it has ended.
+    """
+
+    started: float
+    version: Version
+    effect: object = None
+    took_s: float | None = None
+
+
 class Backends:
     """The sessions of a node, by process id."""
 
@@ -70,7 +122,7 @@ class Backends:
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
-    def new(self, data: SessionData) -> Backend:
+    def new(self, data: SessionFacts) -> Backend:
         """The backend of a new session. Process ids go round, so that one is reused as late as possible."""
         while True:
             self._newest = self._newest % (PIDS_PER_NODE - 1) + 1
@@ -116,13 +168,11 @@ class Backend:
     Attributes:
         database: the database to which it counts as connected, or empty; see `admission`.
         sql: the running statement, or the last one.
-        is_running: whether it still runs.
-        took_s: how long the last statement has run.
+        activity: its run.
         elapsed_s: returns the time since the statement began.
-        effect: returns what the statement waits for.
         cancel: requests its cancellation.
         oldest_version: returns the oldest version that it needs, if any.
-        roll_back: requests the end of its transaction. The session's actor sets these five.
+        roll_back: requests the end of its transaction. The session's actor sets these four.
         send: queues a signal for the client.
         began: when the session began.
         session: the id by which its client knows it.
@@ -130,27 +180,25 @@ class Backend:
         listener: collects its notifications, once it has run LISTEN.
     """
 
-    def __init__(self, backends: Backends, data: SessionData, pid: int) -> None:
+    def __init__(self, backends: Backends, data: SessionFacts, pid: int) -> None:
         self._backends = backends
-        self._data: SessionData = proxy(data)
+        self._data: SessionFacts = proxy(data)
         self.listener: Listener | None = None
         self.pid = pid
         self.database = ""
         self.sql = ""
-        self.is_running = False
-        self.took_s = 0.0
+        self.activity = Activity(0.0, 0, took_s=0.0)
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client = ClientState()
         self.is_terminated = False
-        """From `terminate` until a statement that runs alone has ended."""
+        """From `terminate` until a statement has ended."""
         self.session: SessionId = b""
         self.progress: Progress | None = None
         self._reset_callbacks()
 
     def _reset_callbacks(self) -> None:
         self.elapsed_s: Callable[[], float] = float
-        self.effect: Callable[[], object] = _nothing
         self.cancel: Callable[[], None] = _nothing
         self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
@@ -171,7 +219,6 @@ class Backend:
     def attach(self, session: SessionId, send: SendSignal, client: ClientState, now: datetime) -> None:
         """The session begins, for this client."""
         self.session, self.send, self.client, self.began = session, send, client, now
-        client.cursors = self._data.cursors.by_name
 
     def end(self) -> None:
         """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""
@@ -232,14 +279,14 @@ class Backend:
         started = now - timedelta(seconds=self.elapsed_s()) if self.sql else None
         state, changed, wait = _STATES[data.transaction_status], started, ("Client", "ClientRead")
         in_transaction_since = None if data.block is None else data.block.now
-        if self.is_running:
-            effect = self.effect()
+        effect, took_s = self.activity.effect, self.activity.took_s
+        if took_s is None:
             kind, name = _WAIT_EVENTS.get(type(effect).__name__, ("", ""))
             state, wait = "active", (kind, getattr(effect, "wait_event", name))
             in_transaction_since = in_transaction_since or started
         elif started is not None:
-            changed = started + timedelta(seconds=self.took_s)
-        copy, progress = self.client.copy, self.progress if self.is_running else None
+            changed = started + timedelta(seconds=took_s)
+        copy, progress = self.client.copy, self.progress if took_s is None else None
         sql = self.sql if copy is None else copy.sql
         return BackendRow(
             pid=self.pid,

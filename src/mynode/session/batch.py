@@ -15,20 +15,20 @@ after the others. If it has read what they overwrite, it can still come first, u
 that it asks for. So workers that take jobs with SKIP LOCKED get one each, without meeting.
 
 **Other waits.** The gate sees only what a batch writes and asks for. So the leader's lock table is also consulted for
-whatever else decides a statement's answer (`mvcc.locks`). If the statement would have to wait, it runs alone.
+whatever else decides a statement's answer (`mvcc.locks`). If it must wait, its session runs it.
 
 **No writes.** If no member writes, as when workers poll an empty queue, a fresh view confirms the batch instead of an
 entry. Nothing is stored then, and a retry just runs again.
 
 **Exactly once.** The entry names the session and the sequence number of each job, and is applied only if none of them
-has an outcome yet (`Machine`). So of all attempts at a statement, in batches or alone, the first in the log counts. A
+has an outcome yet (`Machine`). So of all attempts at a statement, in batches or not, the first in the log counts. A
 member gets an outcome even if it fails or writes nothing, because what it read is validated with the entry.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Collection
-from datetime import datetime
+from datetime import UTC, datetime
 from functools import cached_property, partial
 from itertools import islice
 from operator import attrgetter
@@ -49,8 +49,10 @@ from mynode.base.limits import (
     BATCH_READS,
     KIB,
     SHORT_RESULT_BYTES,
+    SHORT_ROWS_BYTES,
+    SHORT_WRITES_BYTES,
 )
-from mynode.base.pausing import TooLongError
+from mynode.base.pausing import without_waits
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
@@ -63,22 +65,31 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict, overwrites
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
+from mynode.relation.catalog import changes_catalog
 from mynode.relation.counters import Numbers
 from mynode.relation.databases import find_database
 from mynode.relation.keys import changed_key
-from mynode.session.api import StatementRequest
+from mynode.session.api import Completion, Row, check_columns
+from mynode.session.attempts import NeedsSessionError, settings_for_attempts
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
-from mynode.session.short import NeedsSessionError, Shared, Shortcut
-from mynode.session.steps import Steps, encode_result
+from mynode.session.plans import CHANGES, Found, Plans
+from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
+from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.syntax import ast
 from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.gate import implied_locks, keys_for_asked, locks_are_implied, not_implied, with_asked
 from mynode.transactions.guards import Guard
 from mynode.transactions.lock_manager import MustWait
 from mynode.transactions.lock_table import Held
+from mynode.values.interval_texts import USUAL_STYLE, interval_style
 from mynode.values.packing import unpack_value
+from mynode.values.sizes import estimated_bytes
+from mynode.values.styles import USUAL_STYLES, styles
+from mynode.values.time_zones import session_zone
+from mynode.values.types import RECORD, REGISTERED, VECTORS, SqlType
 
 log = structlog.get_logger(__name__)
 
@@ -86,15 +97,11 @@ _MOST: Final = 2**63 - 1
 _ASKED_BYTES: Final = 12
 """What an asked lock takes in an entry, beside its key."""
 _MOST_ASKED_BYTES: Final = 8 * KIB
-_UNFIT: Final = Returned(is_unsure=False, is_unfit=True)
-TOO_LONG: Final = Returned(is_unsure=False, is_unfit=True)
-"""The answer to a job that needed a pause."""
+_MOST_PAUSES: Final = 2
+"""All other jobs wait for a statement, so it gets two or three turns. Planning it does not count."""
+_RETURNED: Final = Returned(is_unsure=False)
 _request_of: Final = attrgetter("request")
 _session_of: Final = attrgetter("session")
-
-
-class _NotThisTimeError(NeedsSessionError):
-    """The statement has only read, or must wait. Similar ones should still come to a batch."""
 
 
 class Member(Frozen):
@@ -123,20 +130,67 @@ class Batches:
 
     def __init__(self, *, engine: SqlEngine, now: Callable[[], datetime], random: Random) -> None:
         self._engine = engine
+        self.numbers = engine.numbers
         self._now = now
-        self._shortcut = Shortcut(engine, Shared(), now, random)
+        self._random = random
+        self._plans = Plans(engine, {})
         self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
 
     def begin(self, view: ReadView, held: Held | None = None, must_wait: MustWait | None = None) -> Batch:
         """An empty batch on this view. `held` returns the modes in which others than a session lock a row."""
-        return Batch(Transaction(view), self._now(), self._shortcut, self._engine, self._data, held, must_wait)
+        return Batch(Transaction(view), self._now(), self, held, must_wait)
 
-    def _data(self, context: bytes) -> SessionData:
+    def data_of(self, context: bytes) -> SessionData:
+        """The user and the settings of a job."""
         data = self._contexts.get(context)
         if data is None:
             data = SessionData.of_context(context)
             self._contexts.put(context, len(context), data)
         return data
+
+    def run(
+        self, job: BatchedStatement, data: SessionData, transaction: Transaction, now: datetime, numbers: Numbers
+    ) -> WriteResult:
+        """An attempt at the statement (`session.attempts`), in the session's `variables`. The caller undoes its writes.
+
+        Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short.
+        """
+        plan, values, general = self._plan(job, data, transaction)
+        prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
+        if prepared.columns and any(map(_is_lossy, prepared.column_types)):
+            raise NeedsSessionError("a batch answers with the stored outcome")
+        if job.known_columns:
+            check_columns(job.known_columns, prepared.columns)
+        transaction.rely_on(plan.records)
+        settings, rows = settings_for_attempts(data), list[Row]()
+        context = ExecutionContext(
+            transaction, values, now, self._random, self._now, numbers=numbers, settings=settings, attempt="write"
+        )
+        try:
+            completion = _collect(prepared.run_again(context), rows)
+            for check in () if general is None else prepared.literal_checks(completion.rows_affected > 0):
+                check(context.parameters)
+        except SqlError as error:
+            if general is not None and error.sqlstate[:2] == "22" and error.context is None:
+                raise NeedsSessionError("only the exact text can say where an invalid literal is") from None
+            raise
+        if transaction.writes.size_bytes > most_bytes or changes_catalog(transaction):
+            raise NeedsSessionError("the statement writes too much")
+        return WriteResult(completion, prepared.columns, rows)
+
+    def _plan(self, job: BatchedStatement, data: SessionData, transaction: Transaction) -> Found:
+        plans, types, meaning = self._plans, job.parameter_types, data.meaning()
+        values = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
+        found = plans.find(job.sql, values, types, meaning)
+        if found is None or not plans.holds(found[0], transaction):
+            parsed = self._engine.parse(job.sql)
+            if not isinstance(parsed.ast, (*CHANGES, ast.Query)):
+                raise NeedsSessionError("the statement is neither a query nor a change of rows")
+            plans.prepare(parsed, transaction, values, types, meaning)
+            found = plans.find(job.sql, values, types, meaning)
+            if found is None or not plans.holds(found[0], transaction):
+                raise NeedsSessionError("its plan cannot be shared")
+        return found
 
 
 class Batch:
@@ -149,17 +203,12 @@ class Batch:
         self,
         transaction: Transaction,
         now: datetime,
-        shortcut: Shortcut,
-        engine: SqlEngine,
-        data_of: Callable[[bytes], SessionData],
+        batches: Batches,
         held: Held | None,
         must_wait: MustWait | None,
     ) -> None:
         self._held, self._must_wait = held, must_wait
-        self._may_pause = False
-        self._shortcut = shortcut
-        self._engine = engine
-        self._data_of = data_of
+        self._batches = batches
         self._transaction, self._reads = transaction, transaction.reads
         self._now = now
         self._members: dict[SessionId, Member] = {}
@@ -197,29 +246,17 @@ class Batch:
     def add(self, job: Job, *, is_again: bool) -> Member | BatchAnswer | None:
         """Run a job. Returns it as a member, or its answer, or None if it must wait for the next batch.
 
-        Retries run alone, so a job hardly ever has an outcome. If so, its batch fails, and it comes again.
+        It may pause. Retries are not offered, so a job hardly ever has an outcome. If so, its batch fails, and it comes
+        again.
         """
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
-        except TooLongError:
-            return TOO_LONG
-        except _NotThisTimeError:
-            return Returned(is_unsure=False)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
-            return _UNFIT
+            return _RETURNED
         except Exception as error:
             sql = without_literals(job.sql) if isinstance(job, BatchedStatement) else "COMMIT"
             log.error("internal error in a batch", sql=sql, exception=without_message(error))
-            return _UNFIT
-
-    def add_with_pauses(self, job: Job, *, is_again: bool) -> Steps[Member | BatchAnswer | None]:
-        """Like `add`, under `paced`."""
-        yield from ()
-        self._may_pause = True
-        try:
-            return self.add(job, is_again=is_again)
-        finally:
-            self._may_pause = False
+            return _RETURNED
 
     def command(self) -> BatchCommand:
         """The entry to propose."""
@@ -248,10 +285,13 @@ class Batch:
         return overwrites(earlier._transaction.writes, self._transaction.reads)
 
     def blocking(self, member: Member, taken: Locks) -> Locks:
-        """Those of the taken locks that this member needs."""
+        """Those of the taken locks that this member needs, after its locks on the tables of these rows."""
         values = self._transaction.writes.values
         needed = implied_locks([(key, values[key]) for key in member.written], member.present)
-        return {key: modes for key, modes in with_asked(needed, member.asked or {}).items() if key in taken}
+        needed = with_asked(needed, member.asked or {})
+        blocked = {key: modes for key, modes in needed.items() if key in taken}
+        tables = sorted({table_of(key) for key in blocked if key[:1] == ROWS} & needed.keys())
+        return {table: needed[table] for table in tables} | blocked
 
     @staticmethod
     def has_outcome(member: Member, view: ReadView) -> bool:
@@ -262,19 +302,19 @@ class Batch:
     def _earlier(self, session: SessionId, sequence: int, floor: int, is_again: bool) -> BatchAnswer | None:
         """The answer to a job that cannot run, because it has an outcome already or would make the entry invalid."""
         if not (0 < sequence <= _MOST and 0 <= floor <= _MOST and len(session) == 16):
-            return Returned(is_unsure=False)
+            return _RETURNED
         if not is_again and floor >= self._horizon:
             return None
         stored = stored_outcome(self._transaction.view, session, sequence, floor=floor)
         if isinstance(stored, Committed):
             return Settled(stored.version, stored.result, None, has_released=False)
-        return None if stored is None else Returned(is_unsure=False)
+        return None if stored is None else _RETURNED
 
     def _commit(self, job: BatchedCommit, is_again: bool) -> Member | BatchAnswer | None:
         """A transaction whose reads are unchanged in the batch's view could just as well have run on it."""
         shared = self._transaction
         if job.view > shared.version:
-            return Returned(is_unsure=False)
+            return _RETURNED
         reads = ReadSet(dict.fromkeys(job.keys), list(job.ranges), dict.fromkeys(job.present))
         is_lost = job.view < self._watermark or conflict(shared.view.tree, job.view, reads) is not None
         # An earlier attempt at the same commit would explain the conflict.
@@ -307,7 +347,7 @@ class Batch:
             return earlier
         transaction = self._transaction
         writes, present = transaction.writes, self._reads.present
-        numbers, known = Numbers(self._engine.numbers), len(present)
+        numbers, known = Numbers(self._batches.numbers), len(present)
         transaction.notes = LockNotes(claimed=self._held and partial(self._held, job.session, self._members))
         savepoint = writes.savepoint()
         try:
@@ -341,38 +381,26 @@ class Batch:
         elif notes.wanted and not notes.is_explicit:  # Such as a row that a trigger has skipped.
             locks += not_implied(self._transaction)
         if must_wait(session, self._members, self._transaction.view, locks, has_written):
-            raise _NotThisTimeError("it must wait for another transaction")
+            raise NeedsSessionError("it must wait for another transaction")
 
     def _result(self, job: BatchedStatement, numbers: Numbers, savepoint: int) -> bytes:
         """The encoded result of the statement, or its error if that is due to nothing but the data."""
         data, transaction = self._data, self._transaction
         if data is None or job.context != self._context:
-            data = self._data_of(job.context)
+            data = self._batches.data_of(job.context)
             transaction.database = find_database(transaction, data.state.settings.effective.database)
             self._data, self._context = data, job.context
             self._reads.add_key(changed_key(transaction.database))  # The view may lack an acknowledged definition.
-        request = _statement_of(job)
-        general = self._shortcut.generalized(request)
         try:
-            answer = self._shortcut.run(
-                data,
-                general,
-                transaction,
-                self._now,
-                numbers,
-                may_write=True,
-                is_generalized=general is not request,
-                may_pause=self._may_pause,
-            )
+            attempt = partial(self._batches.run, job, data, transaction, self._now, numbers)
+            answer = data.variables().copy().run(without_waits, _MOST_PAUSES, attempt)
             if answer.completion.tag.startswith(("SELECT", "CALL")) and not transaction.writes.written_since(savepoint):
-                raise _NotThisTimeError("its routines have only read, so it needs no batch")
+                raise NeedsSessionError("its routines have only read, so it needs no batch")
             if any(notice.hint for notice in answer.completion.notices):
                 raise NeedsSessionError("a stored notice has no hint")
             result = encode_result(answer)
         except SqlError as error:
-            # Only the exact text can say where an invalid literal is.
-            is_of_literal = general is not request and error.sqlstate[:2] == "22" and error.context is None
-            if is_of_literal or error.notices or not error.is_due_to_data:
+            if error.notices or not error.is_due_to_data:
                 raise
             # It must wait for the holders of its rows all the same. Their changes may let it succeed.
             for key, modes in implied_locks(transaction.writes.written_since(savepoint).items(), ()).items():
@@ -408,17 +436,23 @@ def _bytes_of(asked: Locks) -> int:
     return sum(map(len, asked)) + _ASKED_BYTES * len(asked)
 
 
-def _statement_of(job: BatchedStatement) -> StatementRequest:
-    parameters = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
-    types, columns = job.parameter_types, job.known_columns
-    return StatementRequest(
-        job.session,
-        job.sequence,
-        job.sql,
-        parameters,
-        0,
-        False,
-        job.floor,
-        parameter_types=types,
-        known_columns=columns,
+def _collect(run: Execution, rows: list[Row]) -> Completion:
+    """Add the statement's rows to the list."""
+    rows_bytes = 0
+    try:
+        while rows_bytes <= SHORT_ROWS_BYTES:
+            rows += (batch := next(run))
+            rows_bytes += estimated_bytes(batch)
+    except StopIteration as stop:
+        completion: Completion = stop.value
+        return completion
+    run.close()
+    raise NeedsSessionError("the statement returns too much")
+
+
+def _is_lossy(type_: SqlType) -> bool:
+    """An outcome has only the name of a value such as a `regclass`, and only the text of a row, in the usual styles."""
+    is_usual = (session_zone(), interval_style(), styles()) == (UTC, USUAL_STYLE, USUAL_STYLES)
+    return type_ in VECTORS or any(
+        not is_usual if part.fields else part is RECORD or part in REGISTERED for part in type_.parts()
     )

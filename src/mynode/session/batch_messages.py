@@ -78,7 +78,7 @@ class Blocked(Frozen, tag=3):
 
 
 class Returned(Frozen, tag=4):
-    """The job must run alone. `is_unsure` is as in `Blocked`. If `is_unfit`, so will similar ones."""
+    """The job's session must commit it. `is_unsure` is as in `Blocked`. Only the last release uses `is_unfit`."""
 
     is_unsure: bool
     is_unfit: bool = False

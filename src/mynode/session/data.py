@@ -19,11 +19,12 @@ state that it knows.
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
-from contextvars import Context
+from contextvars import Context, copy_context
 from dataclasses import replace
 from datetime import tzinfo
+from functools import lru_cache
 from itertools import starmap
 from random import Random
 from typing import Final
@@ -33,9 +34,10 @@ import msgpack
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
+from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB, PLAN_CACHE_ENTRIES
 from mynode.base.measures import Measures
 from mynode.base.pausing import in_place
+from mynode.base.progress import report_to
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     CannotChangeSettingError,
@@ -54,6 +56,7 @@ from mynode.session.cursors import Cursor, Cursors
 from mynode.session.host import Host
 from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
+from mynode.session.plans import KnownPlans
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -72,7 +75,6 @@ from mynode.session.settings import (
     read_value,
     text_of,
 )
-from mynode.session.short import Shared, short_settings
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import RunBy, Statistics
 from mynode.session.system_settings import check_default, session_defaults
@@ -102,12 +104,17 @@ _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
 
 
+@lru_cache(PLAN_CACHE_ENTRIES)
+def _token(*_settings: Hashable) -> object:
+    return object()
+
+
 class SessionRegistry:
     """The data of all sessions of a node. They share the memory for prepared statements.
 
     Attributes:
         allowance: for the statements of sessions that have not set their own limits.
-        shared: see `session.short`.
+        plans: see `session.plans`.
         claims: see `HeldLocks`.
     """
 
@@ -121,7 +128,7 @@ class SessionRegistry:
         self.allowance = allowance
         self.node_id = node_id
         self.statistics = Statistics(measures or Measures())
-        self.shared = Shared()
+        self.plans: KnownPlans = {}
         self.locks = NodeLocks()
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics, host or Host())
@@ -187,7 +194,7 @@ class SessionData:
         needs_defaults: whether `take_defaults` must be called before the next statement outside a transaction.
         number: its process id, which is unique in the cluster.
         backend: the session as others see it, with its current statement.
-        for_short: its settings for short statements.
+        limit_ms: the `statement_timeout` of the running statement; 0 for none, None if it is not set.
         tracing: notes about the running statement, if it is traced.
         trace: the notes about the last traced statement.
     """
@@ -197,6 +204,7 @@ class SessionData:
         "_context",
         "_is_restored",
         "_login",
+        "_meaning",
         "_others",
         "_own_names",
         "_variables",
@@ -206,10 +214,9 @@ class SessionData:
         "block",
         "cursors",
         "discarded",
-        "for_short",
         "last_numbers",
+        "limit_ms",
         "locks",
-        "meaning",
         "needs_defaults",
         "number",
         "result_types",
@@ -247,13 +254,12 @@ class SessionData:
         self.segment: Segment | None = None
         self.temporary: str | None = None
         self.discarded: list[str] = []
-        self.for_short = short_settings(self, is_copy=False)
+        self.limit_ms: int | None = None
         self.tracing: Trace | None = None
         self.trace: Trace | None = None
-        self._variables = Context()
+        self._variables = copy_context()
         self._variables_of: Effective | None = None
-        self.meaning: object = None
-        """The settings on which a plan and its privileges depend, as of the last call of `variables`."""
+        self._meaning: object = None
 
     def set_variables(self) -> None:
         """Set the context variables through which the SQL engine sees the session's settings."""
@@ -275,19 +281,21 @@ class SessionData:
         return usual if limits is None else Allowance(usual.files, usual.total_bytes, *limits)
 
     def variables(self) -> Context:
-        """A context with these variables, for use in any task."""
-        if self._variables_of is not self.state.settings.effective:
+        """A context with these variables. Each statement runs in a copy of it, in whichever task."""
+        effective = self.state.settings.effective
+        if self._variables_of is not effective:
+            self._variables = self._variables.copy()
             self._variables.run(self.set_variables)
-            self._variables_of = self.state.settings.effective
-            self.meaning = (
-                self.state.settings.effective.has_row_security,
-                self.identity,
-                self.time_zone,
-                self.interval_style,
-                self.state.settings.effective.styles,
-                self.search_path,
+            self._variables.run(report_to, self.backend.note_progress)
+            self._variables_of, names = effective, (self.identity, self.run_by, self.search_path)
+            self._meaning = _token(
+                *names, effective.has_row_security, self.time_zone, self.interval_style, effective.styles
             )
         return self._variables
+
+    def meaning(self) -> object:
+        """A token for the settings on which plans and privileges depend; None if they changed after `variables`."""
+        return self._meaning if self._variables_of is self.state.settings.effective else None
 
     def context(self) -> bytes:
         """The user and the settings, with which the batcher runs the session's statements; see `of_context`."""
@@ -302,7 +310,6 @@ class SessionData:
         user, user_id, settings = msgpack.unpackb(context)
         data = cls(SessionRegistry(), user, user_id)
         data.use(Settings(settings))
-        data.for_short = short_settings(data, is_copy=True)
         return data
 
     def end(self) -> None:

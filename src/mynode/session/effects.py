@@ -2,13 +2,12 @@
 
 from __future__ import annotations
 
-from typing import Any, TypeAlias
+from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId
 from mynode.session.api import StatementReply
 from mynode.session.batch_messages import Job
-from mynode.session.early_query import EarlyQuery as EarlyQuery
 from mynode.transactions.effects import Lock as Lock
 from mynode.transactions.effects import OpenFreshView as OpenFreshView
 from mynode.transactions.effects import OpenView as OpenView
@@ -16,15 +15,13 @@ from mynode.transactions.effects import Propose as Propose
 
 
 class RunInBatch(Frozen):
-    """Hands a job to the batcher on the leader. Result: a `BatchAnswer`, within a bounded time."""
+    """Offers a job to the batcher on the leader. Result: a `BatchAnswer`, within a bounded time."""
 
     job: Job
 
 
 class Limit(Frozen):
-    """Limits the statement to `timeout_ms` from its arrival. The client can allow less. 0: no limit. Result: None."""
-
-    timeout_ms: int
+    """The statement has found a stored `statement_timeout`, so `SessionData.limit_ms` has changed. Result: None."""
 
 
 class Backoff(Frozen):
@@ -57,9 +54,7 @@ class Emit(Frozen):
     reply: StatementReply
 
 
-ShortEffect: TypeAlias = RunInBatch | EarlyQuery[Any]
-"""The effects that only short statements have."""
 SessionEffect: TypeAlias = (
-    OpenView | OpenFreshView | Lock | Propose | ShortEffect | Limit | Backoff | CollectMarks | Emit
+    OpenView | OpenFreshView | Lock | Propose | RunInBatch | Limit | Backoff | CollectMarks | Emit
 )
 Answer: TypeAlias = object

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.transaction import Transaction
-from mynode.session import copying
+from mynode.session import copying, group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.cursor_control import compute
 from mynode.session.cursors import Cursor
@@ -75,7 +75,7 @@ class ExplicitTransactions:
             yield from runner.stream(request, parsed, coordinator.transaction, block.now)
             return
         result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now))
-        yield from runner.send(request, coordinator.transaction.version, result.columns, result.again())
+        yield from runner.send_collected(request, coordinator.transaction.version, result)
 
     def _copy(
         self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock, coordinator: Coordinator
@@ -111,7 +111,7 @@ class ExplicitTransactions:
                     self._data.block.set_modes(control.isolation, control.is_read_only)
                     yield reply
                     return
-                self.begin(request.sequence, control.isolation, control.is_read_only)
+                self._begin(request.sequence, control.isolation, control.is_read_only)
                 yield self._runner.done(request, BEGUN, request.floor)
             case ast.Commit(chains=chains):
                 yield from self._commit(request, chains)
@@ -141,7 +141,7 @@ class ExplicitTransactions:
             case _:
                 assert_never(control)
 
-    def begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
+    def _begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
         """Begin a transaction, with the sequence number of its BEGIN. The settings supply the modes that are None."""
         settings = self._data.state.settings
         block = TransactionBlock(
@@ -157,7 +157,7 @@ class ExplicitTransactions:
         """
         if chains and ended is not None:
             ended.end_modes_since(0)
-            self.begin(ended.number, ended.isolation, ended.is_read_only)
+            self._begin(ended.number, ended.isolation, ended.is_read_only)
 
     def _in_vain(self, request: StatementRequest, tag: str, why: SqlError) -> Emit:
         """The reply to a BEGIN inside a transaction, or a COMMIT outside.
@@ -218,7 +218,7 @@ class ExplicitTransactions:
             return self._runner.done(request, ROLLED_BACK, request.floor)
         coordinator, version = block.coordinator, request.floor
         if coordinator is not None and coordinator.transaction.writes:
-            submission = self.submission_of(request, coordinator)
+            submission = self._submission_of(request, coordinator)
             outcome = yield from conclusively(submission, self._propose(request, block, coordinator, submission))
             if not isinstance(outcome, Committed) or outcome.result != ENCODED_COMMIT:
                 return self._runner.final(request, outcome)
@@ -230,7 +230,7 @@ class ExplicitTransactions:
         result = WriteResult(Completion("COMMIT", -1, notices=block.notices)) if block.notices else COMMITTED
         return self._runner.done(request, result, version)
 
-    def submission_of(self, request: StatementRequest, coordinator: Coordinator) -> Submission:
+    def _submission_of(self, request: StatementRequest, coordinator: Coordinator) -> Submission:
         """No attempt at a COMMIT is older than the view, because the statement that opened it was answered first."""
         return self._runner.submission_of(request, max(request.floor, coordinator.transaction.version))
 
@@ -240,14 +240,15 @@ class ExplicitTransactions:
         if self._data.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
         try:
-            outcome = yield from self._runner.commit(coordinator, submission, ENCODED_COMMIT)
+            batched = yield from group_commit.commit(self._runner, request, block, coordinator, submission)
+            outcome = batched or (yield from self._runner.commit(coordinator, submission, ENCODED_COMMIT))
         except DeadlockError as error:
             raise _of_write(error, coordinator) from None
         if not isinstance(outcome, (Committed, Refused)):
             yield from coordinator.check_duplicates()
-            raise lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
+            raise _lost_conflict(coordinator.level, is_too_old=outcome == Conflicted(b""))
         if is_forgotten(outcome) and not (request.is_retry or submission.is_unsure):
-            raise lost_conflict(coordinator.level, is_too_old=True)
+            raise _lost_conflict(coordinator.level, is_too_old=True)
         return outcome
 
     def _settle_commit(self, request: StatementRequest) -> Steps[Emit]:
@@ -286,7 +287,7 @@ class ExplicitTransactions:
             view = yield from open_view(OpenView(request.floor))
 
 
-def lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFailureError:
+def _lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFailureError:
     """The error of a COMMIT whose reads have changed."""
     if is_too_old:
         return serialization_failure(level, "the transaction's age: too much has happened since it began")

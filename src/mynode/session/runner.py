@@ -8,10 +8,12 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from contextlib import suppress
+from contextvars import copy_context
 from copy import copy
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
+from math import inf
 from random import Random
 from typing import Final, TypeAlias
 
@@ -20,8 +22,8 @@ from msgspec.structs import replace as changed
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
-from mynode.base.limits import MAX_STORED_RESULT_BYTES
-from mynode.base.pausing import in_place
+from mynode.base.limits import MAX_STORED_RESULT_BYTES, ROWS_PER_BATCH, SHORT_ROWS_BYTES
+from mynode.base.pausing import TooLongError, in_place, without_waits
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     FeatureNotSupportedError,
@@ -56,11 +58,13 @@ from mynode.session.api import (
     TransactionStatus,
     check_columns,
 )
+from mynode.session.attempts import NeedsSessionError, settings_for_attempts
 from mynode.session.cursors import Cursor, query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
+from mynode.session.plans import Plans
 from mynode.session.settings import DATABASE, shown_columns
-from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view
+from mynode.session.steps import SNAPSHOT, Steps, WriteResult, decode_result, encode_result, open_view
 from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
@@ -72,7 +76,7 @@ from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.transactions.lock_messages import TurnedAway
-from mynode.values.sizes import has_long_value
+from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
 lazy from mynode.sql.policies import api as policies
@@ -130,13 +134,24 @@ class Runner:
         submission: that of the last statement that was sent to the log or to the batcher.
     """
 
-    __slots__ = ("_engine", "_late_arguments", "_random", "committed", "data", "now", "session_id", "submission")
+    __slots__ = (
+        "_engine",
+        "_late_arguments",
+        "_plans",
+        "_random",
+        "committed",
+        "data",
+        "now",
+        "session_id",
+        "submission",
+    )
 
     def __init__(
         self,
         session_id: SessionId,
         *,
         engine: SqlEngine,
+        plans: Plans,
         now: Callable[[], datetime],
         random: Random,
         data: SessionData,
@@ -148,6 +163,7 @@ class Runner:
         self.committed = 0
         """The sequence number of the last statement that has committed by itself."""
         self._engine = engine
+        self._plans = plans
         self._random = random
         self._late_arguments: tuple[int, _WithArguments] | None = None
         """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
@@ -168,13 +184,9 @@ class Runner:
         """The block's coordinator, with the view that its level gives to the next statement."""
         coordinator = block.coordinator
         if coordinator is None:
-            view = yield from open_view(OpenFreshView())
-            transaction = self.transaction(view, record_reads=not block.is_read_only)
-            coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
-            settings = self.data.state.settings
-            coordinator.keeps_view |= coordinator.level is _STRONGEST is not self.level_of(settings.effective.isolation)
+            coordinator = self._open(block, (yield from open_view(SNAPSHOT)))
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
-            self.move_to(block, (yield from open_view(OpenFreshView())))
+            self.move_to(block, (yield from open_view(SNAPSHOT)))
         elif not block.holds_view:
             block.see((yield from old_views.view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.need_same_view)
@@ -187,6 +199,24 @@ class Runner:
         block.is_first_query = not block.has_snapshot
         block.has_snapshot |= takes_snapshot
         return coordinator
+
+    def _open(self, block: TransactionBlock, view: ReadView) -> Coordinator:
+        transaction = self.transaction(view, record_reads=not block.is_read_only)
+        coordinator = block.open(self.coordinator(transaction, self.level_of(block.isolation)))
+        usual = self.level_of(self.data.state.settings.effective.isolation)
+        coordinator.keeps_view |= coordinator.level is _STRONGEST is not usual
+        return coordinator
+
+    def opened_on(self, block: TransactionBlock, snapshot: ReadView) -> Transaction:
+        """Like `opened`, without a wait. Only a new transaction and READ COMMITTED use the snapshot."""
+        if (coordinator := block.coordinator) is None:
+            coordinator = self._open(block, snapshot)
+        elif coordinator.level is Level.READ_COMMITTED:
+            self.move_to(block, snapshot)
+        if coordinator.level is not Level.READ_COMMITTED:
+            coordinator.transaction.rights = self._newer_rights(coordinator.transaction, is_past=block.is_imported)
+        block.has_snapshot = True
+        return coordinator.transaction
 
     def _newer_rights(self, transaction: Transaction, *, is_past: bool) -> NewerRights | None:
         """The newest view of this node is enough, because a commit that changes rights waits for it (`commit`)."""
@@ -261,7 +291,12 @@ class Runner:
     def under_new_id(self) -> Runner:
         """A runner for the same session whose outcomes do not replace those of the client's statements."""
         return Runner(
-            self._random.randbytes(16), engine=self._engine, now=self.now, random=self._random, data=self.data
+            self._random.randbytes(16),
+            engine=self._engine,
+            plans=self._plans,
+            now=self.now,
+            random=self._random,
+            data=self.data,
         )
 
     def submission_of(self, request: StatementRequest, floor: Version) -> Submission:
@@ -285,7 +320,7 @@ class Runner:
         """The transaction for a read-only statement: the open transaction, or a new one on a fresh view."""
         if self.data.block is not None:
             return (yield from self.opened(self.data.block)).transaction
-        return self.transaction((yield from open_view(OpenFreshView())), record_reads=False)
+        return self.transaction((yield from open_view(SNAPSHOT)), record_reads=False)
 
     def check_deferred(self, block: TransactionBlock) -> Steps[None]:
         """Check the deferred constraints before COMMIT. Raises the errors of `Deferral.settle`."""
@@ -325,6 +360,7 @@ class Runner:
         runner, today = copy(self), self.transaction(newest, record_reads=False)
         if newest.newest_exceeds(CATALOG, CATALOG_END, past.version) or self._engine.catalog(today).has_row_security:
             runner._engine = policies.PastEngine(self._engine, self.transaction(past), today)
+            runner._plans = Plans(runner._engine, {})
         return runner
 
     def before_commit(self, transaction: Transaction) -> None:
@@ -410,6 +446,10 @@ class Runner:
             self.data.settle_advisory_locks()
         return called, statement
 
+    def has_late_arguments(self, request: StatementRequest) -> bool:
+        """Whether the request stands for an EXECUTE, and lacks its parameters until `with_arguments`."""
+        return self._late_arguments is not None and self._late_arguments[0] == request.sequence
+
     def with_arguments(self, request: StatementRequest, transaction: Transaction) -> StatementRequest:
         """The request, with the arguments of its EXECUTE if it has one. Each run computes them again."""
         late = self._late_arguments
@@ -463,6 +503,9 @@ class Runner:
             except StopIteration as stop:
                 completion: Completion = stop.value
                 break
+            if held and _fit_together(held, batch):
+                held = [*held, *batch]
+                continue
             if held:
                 yield Emit(part(columns, held))
                 columns = None
@@ -471,6 +514,13 @@ class Runner:
                 yield Emit(part(columns, held))
                 columns, held, batch = None, [], []
         yield Emit(self.last_reply(request, version, columns, held, completion))
+
+    def send_collected(self, request: StatementRequest, version: Version, result: Collected) -> Steps[None]:
+        """Like `send`, for a result that is complete."""
+        if result.batches:
+            yield from self.send(request, version, result.columns, result.again())
+        else:
+            yield Emit(self.last_reply(request, version, result.columns or None, (), result.completion))
 
     def collect(
         self, request: StatementRequest, parsed: ParsedStatement, now: datetime, transaction: Transaction
@@ -490,6 +540,17 @@ class Runner:
             return Collected(databases.change_databases(transaction, parsed.control, catalog, backend, self.now))
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         return Collected.of(run, prepared.columns)
+
+    def try_reading(
+        self, request: StatementRequest, prepared: PreparedStatement, transaction: Transaction, now: datetime
+    ) -> Collected | None:
+        """The result of a query whose VOLATILE routines only read, as an attempt (`session.attempts`); else None."""
+        context = self.context(transaction, request.parameters, now)
+        context.settings, context.attempt = settings_for_attempts(self.data), "query"
+        try:
+            return copy_context().run(without_waits, inf, lambda: Collected.of(prepared.run(context), prepared.columns))
+        except SqlError, NeedsSessionError, TooLongError:
+            return None
 
     def explained(self, text: str, view: ReadView) -> list[str]:
         """The lines of EXPLAIN for a statement whose parameters are not known. Raises an `SqlError`."""
@@ -529,15 +590,34 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
     ) -> PreparedStatement:
         """The statement, ready for the request's values. Raises its `SqlError`."""
-        prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+        return self._planned(request, parsed, transaction)[0]
+
+    def _planned(
+        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
+    ) -> tuple[PreparedStatement, tuple[bytes, ...] | None]:
+        """Like `prepared`. For a known plan, this also returns `Plan.records`."""
+        prepared, records = self._plan(request, parsed, transaction)
         block = self.data.block
         if block is not None and (locks := block.note_run(prepared)) and self._moves_after(block, locks, transaction):
-            prepared = self._engine.prepare(parsed, transaction, request.parameters, request.parameter_types)
+            prepared, records = self._plan(request, parsed, transaction)
             block.note_run(prepared)
         if request.known_columns and request.known_columns != prepared.columns:
             read_catalog(transaction)  # The view may be older than the description.
             check_columns(request.known_columns, prepared.columns)
-        return prepared
+        return prepared, records
+
+    def _plan(
+        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
+    ) -> tuple[PreparedStatement, tuple[bytes, ...] | None]:
+        plans, meaning, types = self._plans, self.data.meaning(), request.parameter_types
+        found = plans.find(parsed.text, request.parameters, types, meaning)
+        if found is not None and plans.holds(found[0], transaction):
+            plan, values, general = found
+            if general is None:
+                return plan.prepared, plan.records
+            with suppress(SqlError):  # Only the exact text can say where an invalid literal is.
+                return plan.prepared.completed_by(general, values, types), plan.records
+        return plans.prepare(parsed, transaction, request.parameters, types, meaning), None
 
     def _moves_after(self, block: TransactionBlock, locks: Locks, transaction: Transaction) -> bool:
         """Let a query wait for LOCK TABLE. Returns whether it then has a newer view, which its level may forbid."""
@@ -554,10 +634,13 @@ class Runner:
     def _started(
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, now: datetime
     ) -> tuple[Execution, PreparedStatement, ExecutionContext]:
-        prepared = self.prepared(request, parsed, transaction)
+        prepared, records = self._planned(request, parsed, transaction)
         if self.data.tracing is not None:
             self.data.tracing.mark(Point.PLANNED)
-        run = prepared.run(context := self.context(transaction, request.parameters, now))
+        context = self.context(transaction, request.parameters, now)
+        if records is not None and transaction.record_reads:
+            transaction.rely_on(records)
+        run = prepared.run(context) if records is None else prepared.run_again(context)
         if request.more and isinstance(parsed.ast, (ast.Insert, ast.Update, ast.Delete)):
             types = request.parameter_types
             prepared_for = prepared.for_any_values(
@@ -655,6 +738,13 @@ class Runner:
             settings.effective.reported if settings.changed else None,
             self.committed == request.sequence,
         )
+
+
+def _fit_together(held: Sequence[Row], batch: Sequence[Row]) -> bool:
+    """A small result is sent as one part, so that its statement can stay in its batch."""
+    if len(held) + len(batch) > ROWS_PER_BATCH or type(held) is not list or type(batch) is not list:
+        return False
+    return estimated_bytes(held) + estimated_bytes(batch) <= SHORT_ROWS_BYTES
 
 
 def as_of(parsed: ParsedStatement) -> ast.IntegerLiteral | ast.StringLiteral | None:

@@ -1,8 +1,12 @@
 """One SQL session. It takes statements, yields effects (`session.effects`) and gets their answers.
 
 This is a sans-I/O state machine: when it needs a view of the data or wants to propose an entry, it yields an effect,
-and its driver (`actors.sql_session`) sends the answer. `session.autocommit` explains how statements outside a
-transaction run, and why they are strictly serializable. `session.explicit` explains transactions from BEGIN to COMMIT.
+and its driver sends the answer. The steps are the same whether they run in a batch (`actors.rpc_front`) or alone
+(`actors.sql_session`), and `Session._run` is the one place that chooses them. The only exception is an optimization:
+`Session.pure_query`.
+
+`session.autocommit` explains how statements outside a transaction run, and why they are strictly serializable.
+`session.explicit` explains transactions from BEGIN to COMMIT.
 """
 
 from __future__ import annotations
@@ -16,30 +20,39 @@ from typing import Final
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
-from mynode.base.limits import LONG_BYTES, SHORT_QUERY_CHARS, SHORT_STATEMENT_CHARS
-from mynode.base.progress import report_to
-from mynode.base.sql_errors import ActiveTransactionError, AdvisoryLocksLostError, IdleInTransactionTimeoutError
+from mynode.base.limits import LONG_BYTES
+from mynode.base.sql_errors import (
+    ActiveTransactionError,
+    AdvisoryLocksLostError,
+    IdleInTransactionTimeoutError,
+    NoActiveTransactionError,
+    SqlError,
+)
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
-from mynode.relation.roles import SUPERUSER, use_identity
-from mynode.session import cursor_control
-from mynode.session.api import Completion, StatementReply, StatementRequest, TransactionStatus
+from mynode.relation.roles import SUPERUSER
+from mynode.session.api import Completion, Portal, StatementRequest, TransactionStatus
 from mynode.session.autocommit import Autocommit
+from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
-from mynode.session.effects import Limit, OpenFreshView
+from mynode.session.effects import Limit
 from mynode.session.explicit import ExplicitTransactions
+from mynode.session.plans import Plans
+from mynode.session.queries import Query
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import DATABASE
-from mynode.session.short_statements import SHORT_WORDS, ShortStatements, ShortSteps
 from mynode.session.state_control import StateControl
-from mynode.session.statistics import StatementCounts
-from mynode.session.steps import Steps, WriteResult, open_view
+from mynode.session.statement import Statement
+from mynode.session.steps import SNAPSHOT, Steps, WriteResult, open_view
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
+from mynode.session.transaction_block import TransactionBlock
 from mynode.session.vacuum import SKIPPED, checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
+from mynode.transactions.coordinator import Level
 
 _OPEN: Final = TransactionStatus.OPEN
+_READ_COMMITTED: Final = Level.READ_COMMITTED
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
     ast.CreateTableAs: "table",
@@ -54,6 +67,16 @@ def _creates_temporary(statement: ast.Statement) -> bool:
         return TEMPORARY in statement.text.lower()
     attribute = _CREATED.get(type(statement))
     return attribute is not None and getattr(statement, attribute).schema == TEMPORARY
+
+
+def _is_for_portal(parsed: ParsedStatement, portal: Portal, block: TransactionBlock | None) -> bool:
+    is_query = block is not None and isinstance(parsed.ast, ast.Query)
+    return parsed.control is None and (is_query or portal.goes_on or portal.only_opens)
+
+
+def _raise(error: MyNodeError) -> Steps[None]:
+    yield from ()
+    raise error
 
 
 class Session:
@@ -86,11 +109,11 @@ class Session:
         self._random = random
         self._registry = registry
         self.data = registry.new(user, user_id)
-        runner = Runner(session_id, engine=engine, now=now, random=random, data=self.data)
+        self._plans = Plans(engine, registry.plans)
+        runner = Runner(session_id, engine=engine, plans=self._plans, now=now, random=random, data=self.data)
         self._runner = runner
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner, engine)
-        self._short = ShortStatements(runner, self._explicit, self._run, engine, registry.shared, random)
         self.data.locks.session = session_id
         self._state_control = StateControl(runner, self._autocommit, engine)
 
@@ -98,7 +121,6 @@ class Session:
         """Call this after the last statement. It releases the view and the locks."""
         self.data.block = None
         self.data.end()
-        del self._short  # It refers back to this session.
 
     @property
     def transaction_status(self) -> TransactionStatus:
@@ -164,50 +186,83 @@ class Session:
         """Register the actor's callbacks, which return the age of the running statement and cancel it."""
         self.data.backend.elapsed_s, self.data.backend.cancel = elapsed_s, cancel
 
-    def began(self, request: StatementRequest) -> None:
-        """Show the statement to other sessions."""
-        backend, locks = self.data.backend, self.data.locks
-        locks.sequence, locks.timeout_ms = request.sequence, self.data.state.settings.effective.lock_timeout_ms
-        backend.sql, backend.is_running = request.sql[:LONG_BYTES], True
-
-    def ended(self, seconds: float, rows: int, sqlstate: str | None, counts: StatementCounts | None = None) -> None:
-        """Count the statement that has begun. `sqlstate` is its error code, if it failed."""
-        backend, statistics = self.data.backend, self._registry.statistics
-        backend.is_running, backend.took_s, backend.progress = False, seconds, None
-        statistics.add(counts or statistics.counts_of(backend.sql), self.data.run_by, seconds, rows, sqlstate)
-
-    def described(self, seconds: float) -> None:
-        """Like `ended`, for a statement that was only described. That is not a call."""
-        backend = self.data.backend
-        backend.is_running, backend.took_s = False, seconds
+    def count(self, seconds: float, rows: int, sqlstate: str | None, calls: int = 1) -> None:
+        """Count the last statement, which has ended; see `Statistics.add`."""
+        self._registry.statistics.add(self.data.backend.sql, self.data.run_by, seconds, rows, sqlstate, calls)
 
     def count_calls(self, further: int) -> None:
-        """The statement that has ended stood for so many others."""
-        self._registry.statistics.counts_of(self.data.backend.sql).add_untimed(self.data.run_by, further, 0)
+        """The statement that has ended stood for so many others, whose time counts for it."""
+        self._registry.statistics.counts_of(self.data.backend.sql).totals_for(self.data.run_by).calls += further
 
     def explained(self, view: ReadView) -> tuple[str, list[str]]:
         """The last statement, with parameters instead of literals, and its plan if it can still be planned."""
         text, data = self._registry.statistics.counts_of(self.data.backend.sql).text, self.data
         try:
-            use_identity(data.identity)
-            use_search_path(data.search_path)
-            return text, self._runner.explained(text, view)
+            return text, data.variables().copy().run(self._runner.explained, text, view)
         except MyNodeError:
             return text, []
 
-    def execute(self, request: StatementRequest) -> Steps[None]:
-        """The steps of one statement. An error that the driver throws into a step becomes the statement's final reply.
+    def pure_query(self, request: StatementRequest) -> Query | None:
+        """Begin the statement for the loop of `session.queries`, if it is a pure query and needs no other step."""
+        data = self.data
+        block, portal = data.block, request.portal
+        if request.is_retry or request.state is not None or request.declared is not None or data.advisory.is_used:
+            return None
+        if portal is not None and (portal.name or portal.goes_on or portal.only_opens):
+            return None
+        if block is None:
+            if request.transaction or data.needs_defaults:
+                return None
+            needs_snapshot = True
+        else:
+            if (
+                block.status is not _OPEN
+                or block.deferral.is_copying
+                or request.transaction not in (None, block.number)
+            ):
+                return None
+            needs_snapshot = block.coordinator is None or block.coordinator.level is _READ_COMMITTED
+            if not (needs_snapshot or (block.has_snapshot and block.holds_view)):
+                return None
+        variables = data.variables()
+        found = self._plans.find(request.sql, request.parameters, request.parameter_types, data.meaning())
+        if found is None or not found[0].prepared.is_pure or (effective := data.state.settings.effective).is_tracing:
+            return None
+        data.backend.sql, data.limit_ms, data.locks.sequence = (
+            request.sql,
+            effective.statement_timeout_ms,
+            request.sequence,
+        )
+        return Query(self._runner, request, found[0], found[1], found[2] is not None, needs_snapshot, variables)
+
+    def execute(self, request: StatementRequest) -> Statement:
+        """Begin a statement. An error that the driver throws into a step becomes the statement's final reply.
 
         Before the first step, the session already follows the client's request: see `SessionData.follow`.
         """
-        self.data.follow(request.transaction)
-        self.began(request)
+        data = self.data
+        data.follow(request.transaction)
+        steps = None
         if request.state is not None:
             try:
-                self.data.restore(request.state)
+                data.restore(request.state)
             except MyNodeError as error:
-                return self._refused_steps(request, error)
-        return self._traced_steps(request) if self.data.is_tracing else self._steps(request)
+                steps = self._refused_steps(request, error)
+        effective = data.state.settings.effective
+        data.backend.sql, data.limit_ms = request.sql[:LONG_BYTES], effective.statement_timeout_ms
+        data.locks.sequence, data.locks.timeout_ms = request.sequence, effective.lock_timeout_ms
+        steps = steps or (self._traced_steps(request) if effective.is_tracing else self._steps(request))
+        return Statement(steps, data.variables().copy())
+
+    def go_on(self, query: Query) -> Statement:
+        """The rest of a pure query that has left its batch in the middle of its run."""
+        error = query.error
+        if query.has_begun and query.request.portal is None:  # A portal computes only the rows that are fetched.
+            return Statement(self._steps(query.request, query.rest()), query.variables)
+        query.drop_run()
+        if isinstance(error, MyNodeError) and not isinstance(error, SqlError):  # It was ended during a pause.
+            return Statement(self._steps(query.request, _raise(error)), query.variables.copy())
+        return self.execute(query.request)
 
     def _refused_steps(self, request: StatementRequest, error: MyNodeError) -> Steps[None]:
         yield self._runner.refusal(request, error)
@@ -223,29 +278,24 @@ class Session:
         finally:
             data.tracing = None
 
-    def _steps(self, request: StatementRequest) -> Steps[None]:
+    def _steps(self, request: StatementRequest, begun: Steps[None] | None = None) -> Steps[None]:
+        """All steps of the statement, or those that are left of it. An error becomes its final reply."""
         data = self.data
         was_in_block = data.block is not None
         data.settled = data.state.settings
         try:
+            if begun is not None:
+                return (yield from begun)
             if data.needs_defaults and data.block is None and not self._sets_database(request):
-                self._runner.enter((yield from open_view(OpenFreshView())), data.database)
-            data.set_variables()
-            report_to(data.backend.note_progress)
-            if (timeout_ms := data.timeout_ms) is not None:
-                yield Limit(timeout_ms)
+                yield from self._enter()
             parsed = self._engine.parse(request.sql)
             if data.tracing is not None:
                 data.tracing.mark(Point.PARSED)
-            if isinstance(parsed.control, ast.Execute) and request.declared is None:
+            if request.declared is not None:
+                return (yield from self._runner.describe(request, parsed, request.declared))
+            if type(parsed.control) is ast.Execute:
                 request, parsed = yield from self._runner.called(request, parsed.control, self._explicit.locked)
-            if data.temporary is None and _creates_temporary(parsed.ast):
-                data.begin_temporary(self._random)
-                use_search_path(data.search_path)
-            if request.declared is None:
-                yield from self._run(request, parsed)
-            else:
-                yield from self._runner.describe(request, parsed, request.declared)
+            yield from self._run(request, parsed)
         except BaseException as error:
             block = data.block
             if block is not None:
@@ -267,6 +317,16 @@ class Session:
             )  # In a block, only the question about a COMMIT is a retry.
             yield self._runner.error(request, error, retryable=error.retryable and may_repeat)
 
+    def _enter(self) -> Steps[None]:
+        """Enter the database, and let the statement run with the stored defaults."""
+        data = self.data
+        self._runner.enter((yield from open_view(SNAPSHOT)), data.database)
+        data.variables()
+        data.set_variables()
+        if data.limit_ms != data.timeout_ms:
+            data.limit_ms = data.timeout_ms
+            yield Limit()
+
     def _sets_database(self, request: StatementRequest) -> bool:
         """Such a statement needs no access to the database that the session leaves."""
         if self._registry.statistics.counts_of(request.sql).word not in ("set", "reset"):
@@ -275,37 +335,47 @@ class Session:
         return isinstance(control, ast.SetVariable) and control.name == DATABASE
 
     def _run(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
-        """Hand the statement to the part of the session that runs statements of its kind."""
-        control, data = parsed.control, self.data
-        block = data.block
-        if (portal := request.portal) is not None and control is None:
-            is_query = block is not None and isinstance(parsed.ast, ast.Query)
-            if is_query or portal.goes_on or portal.only_opens:
-                return cursor_control.CursorControl(self._runner, self._engine).portal(request, parsed, portal)
-        if control is not None:
-            if isinstance(control, ast.TransactionControl):
-                return self._explicit.control(request, control)
-            if isinstance(control, ast.ExplainTrace):
-                return self._explain_trace(request, control)
-            if isinstance(control, ast.CursorControl):
-                return cursor_control.CursorControl(self._runner, self._engine).run(request, parsed, control)
-            return self._state_control.run(request, parsed, control)
-        if isinstance(parsed.ast, ast.Maintain) and parsed.ast.is_full:
-            return self._vacuum_full(request, parsed)
-        if block is not None:
-            return self._explicit.run(request, parsed, block)
-        if isinstance(parsed.ast, ast.LockTable) and parsed.ast.mode != "ACCESS SHARE":
-            data.block_for("LOCK TABLE")
-        if isinstance(parsed.ast, (ast.Call, ast.RoutineStatement)):
-            return self._autocommit.call(request, parsed)
-        if self._runner.is_unsure(request):  # A query's function may have written in a batch, whatever it does now.
-            return self._autocommit.write(request, parsed)
-        if parsed.is_read_only or as_of(parsed) is not None:
-            return self._autocommit.read(request, parsed)
-        may_only_read = isinstance(parsed.ast, (ast.Query, ast.Maintain)) and not request.is_retry
-        if may_only_read and data.state.settings.effective.is_read_only:
-            return self._autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
-        return self._autocommit.write(request, parsed)
+        """Choose the steps of a statement, by its kind and by the state of the session."""
+        data, runner, autocommit = self.data, self._runner, self._autocommit
+        block, portal = data.block, request.portal
+        if data.temporary is None and _creates_temporary(parsed.ast):
+            data.begin_temporary(self._random)
+            use_search_path(data.search_path)
+        match tree := parsed.ast:
+            case _ if portal is not None and _is_for_portal(parsed, portal, block):
+                return CursorControl(runner, self._engine).portal(request, parsed, portal)
+            case _ if (control := parsed.control) is not None:
+                return self._control(request, parsed, control)
+            case ast.Maintain(is_full=True):
+                return self._vacuum_full(request, parsed)
+            case _ if block is not None:
+                return self._explicit.run(request, parsed, block)
+            case ast.Insert() | ast.Update() | ast.Delete() | ast.Merge() | ast.WithChanges() | ast.Call():
+                return autocommit.change(request, parsed)
+            case ast.RoutineStatement():
+                return autocommit.call(request, parsed)
+            case ast.LockTable() if tree.mode != "ACCESS SHARE":
+                raise NoActiveTransactionError("LOCK TABLE can only be used in transaction blocks")
+            case _ if runner.is_unsure(request):  # A query's function may have written in a batch.
+                return autocommit.write(request, parsed)
+            case _ if parsed.is_read_only or as_of(parsed) is not None:
+                return autocommit.read(request, parsed)
+            case ast.Query() | ast.Maintain() if data.state.settings.effective.is_read_only and not request.is_retry:
+                return autocommit.read(request, parsed)  # `nextval` refuses to run there, and ANALYZE warns.
+            case _:
+                return autocommit.write(request, parsed)
+
+    def _control(
+        self, request: StatementRequest, parsed: ParsedStatement, control: ast.TransactionControl | ast.SessionControl
+    ) -> Steps[None]:
+        """The steps of a statement that has no plan, because it is about the transaction or the session."""
+        if isinstance(control, ast.TransactionControl):
+            return self._explicit.control(request, control)
+        if isinstance(control, ast.ExplainTrace):
+            return self._explain_trace(request, control)
+        if isinstance(control, ast.CursorControl):
+            return CursorControl(self._runner, self._engine).run(request, parsed, control)
+        return self._state_control.run(request, parsed, control)
 
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         if self.data.block is not None:
@@ -332,42 +402,3 @@ class Session:
                 raise
             rows = []  # An error would say that the statement was not executed.
         yield self._runner.done(request, WriteResult(Completion("EXPLAIN", -1), COLUMNS, rows), request.floor)
-
-    # --- in a batch: see `session.short` ------------------------------------------------------------------------------
-
-    def if_short(self, request: StatementRequest) -> StatementCounts | None:
-        """The statement's counts, if it should be tried in a batch. Never in a failed or lost transaction."""
-        data, sql = self.data, request.sql
-        if request.is_retry or request.more or not request.timeout_ms:
-            return None
-        if request.portal is not None and (request.portal.name or request.portal.goes_on or request.portal.only_opens):
-            return None
-        if request.state is not None or data.state.settings.effective.is_tracing:
-            return None
-        block = data.block
-        if request.transaction not in (None, block.number if block else 0) or (block and block.status is not _OPEN):
-            return None
-        if block is not None and block.deferral.is_copying:
-            return None
-        counts = self._registry.statistics.known(sql) if len(sql) <= SHORT_QUERY_CHARS else None
-        if counts is None or counts.word not in (SHORT_WORDS if len(sql) <= SHORT_STATEMENT_CHARS else ("select",)):
-            return None
-        if counts.detours:
-            counts.detours -= 1
-            return None
-        return counts
-
-    def run_short(self, request: StatementRequest, counts: StatementCounts) -> ShortSteps:
-        """The steps of a statement that has passed `if_short`. If they return None, `execute` must run it."""
-        self.began(request)
-        return self._short.run(request, counts)
-
-    def short_failed(
-        self, request: StatementRequest, counts: StatementCounts, error: MyNodeError
-    ) -> StatementReply | None:
-        """What the steps of `run_short` would have returned, if they raise this error."""
-        return self._short.failed(request, counts, error)
-
-    def is_unsure(self, request: StatementRequest) -> bool:
-        """Whether the statement has come back from a batch that may still commit it."""
-        return self._runner.is_unsure(request)

@@ -27,8 +27,6 @@ RunBy: TypeAlias = tuple[str, str]
 STATEMENTS_KEPT: Final = 5_000
 _MOST_TOTALS: Final = 64
 """If more roles and databases run one statement, the totals with the fewest calls are forgotten."""
-_MOST_DETOURS: Final = 256
-_SOON_CALLS: Final = 32
 _WORD_CHARS: Final = 20
 _SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|\w+);?', re.IGNORECASE)
 
@@ -47,22 +45,12 @@ class Totals:
 
 @dataclass(slots=True, eq=False)
 class StatementCounts:
-    """The runs of similar statements. `word` is their first, in lower case; `kind` is one of `KINDS`, or "other"."""
+    """The runs of similar statements. `word` is their first, in lower case; `kind` is one of `KINDS`."""
 
     text: str
     word: str
     kind: str
-    calls: int = 0
-    total_s: float = 0.0
     totals: dict[RunBy, Totals] = field(default_factory=dict)
-    detours: int = 1
-    """How many more runs are alone, before a batch (`session.short`) is tried again."""
-    penalty: int = 0
-    """The detours after the last failure."""
-    failed_at: int | None = None
-    """The number of calls at that failure."""
-    writes_in_a_row: int = 0
-    """For a query that calls VOLATILE routines: how many of its last runs have written in a batch."""
 
     def totals_for(self, by: RunBy) -> Totals:
         """The totals of one role in one database."""
@@ -71,24 +59,6 @@ class StatementCounts:
                 del self.totals[min(self.totals, key=lambda other: self.totals[other].calls)]
             self.totals[by] = Totals()
         return self.totals[by]
-
-    def add_untimed(self, by: RunBy, calls: int, rows: int) -> None:
-        """Count runs whose time counts for the statement with which they ran."""
-        totals = self.totals_for(by)
-        self.calls += calls
-        totals.calls += calls
-        totals.rows += rows
-
-    def has_failed(self) -> None:
-        """The shortcut has failed. Only failures that follow each other closely cause detours, twice as many each time.
-
-        A new plan or a slow disk lets all runs of one moment fail. They count once, because runs that are alone queue
-        for the locks of a hot row, and so are many times slower than a batch.
-        """
-        if self.calls != self.failed_at:
-            is_again = self.failed_at is not None and self.calls - self.failed_at < self.penalty + _SOON_CALLS
-            self.detours = self.penalty = min(2 * self.penalty + 1, _MOST_DETOURS) if is_again else 0
-            self.failed_at = self.calls
 
 
 class Statistics:
@@ -111,25 +81,20 @@ class Statistics:
                     self._known.put(name, len(name), found)
         return found
 
-    def known(self, sql: str) -> StatementCounts | None:
-        """Like `counts_of`, but None if no similar statement has run."""
-        return self._known.get(sql) or self._known.get(_key_of(sql))
-
-    def add(self, counts: StatementCounts, by: RunBy, seconds: float, rows: int, sqlstate: str | None) -> None:
-        """Count a statement that has ended. `sqlstate` is its error code, if it failed."""
-        counts.calls += 1
-        counts.total_s += seconds
+    def add(self, sql: str, by: RunBy, seconds: float, rows: int, sqlstate: str | None = None, calls: int = 1) -> None:
+        """Count runs that have ended alike: after this time, with so many rows each, or with this error code."""
+        counts = self.counts_of(sql)
         totals = counts.totals.get(by) or counts.totals_for(by)
-        totals.calls += 1
+        totals.calls += calls
         if rows > 0:
-            totals.rows += rows
-        totals.total_s += seconds
+            totals.rows += calls * rows
+        totals.total_s += calls * seconds
         if not totals.least_s <= seconds <= totals.most_s:
             totals.least_s, totals.most_s = min(totals.least_s, seconds), max(totals.most_s, seconds)
-        self._measures.statements[counts.kind].add(seconds)
+        self._measures.statements[counts.kind].add(seconds, calls)
         if sqlstate is not None:
-            totals.errors += 1
-            self._measures.errors[counts.kind, sqlstate] += 1
+            totals.errors += calls
+            self._measures.errors[counts.kind, sqlstate] += calls
 
     def all(self) -> list[StatementCounts]:
         """The counts of all statements."""

@@ -136,6 +136,11 @@ class TransactionBlock:
         self.holds_view = coordinator.transaction.notes.are_ignored = True  # `Coordinator.run` makes its own notes.
         return coordinator
 
+    def undo_open(self) -> None:
+        """Forget the view, because its first query has not counted. The transaction has done nothing else."""
+        self.coordinator = self.transaction = None
+        self.holds_view = self.has_snapshot = False
+
     def note_run(self, prepared: PreparedStatement) -> Locks | None:
         """The statement runs next. A query keeps its tables from being dropped until the transaction ends.
 

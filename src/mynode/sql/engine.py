@@ -145,8 +145,9 @@ class SqlEngine:
         return parsed
 
     def general_of(self, text: str) -> General | None:
-        """The general statement for a new text, if similar texts have had one. This keeps nothing about the text."""
-        return None if text in self._parsed else self._shapes.general_of(text)
+        """The general statement with which this text runs, if it has one. This keeps nothing about the text."""
+        parsed = self._parsed.get(text)
+        return self._shapes.general_of(text) if parsed is None else parsed.general
 
     def _parse_as_general(self, text: str) -> ParsedStatement | None:
         """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""

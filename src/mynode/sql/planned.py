@@ -51,6 +51,7 @@ from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameter
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.optimizer.usable_paths import depends_on_literals, note_computed_paths
 from mynode.sql.parsed import ParsedStatement
+from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
@@ -103,7 +104,7 @@ class Planned(Frozen):
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
-        as_values, copies_at_end, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
+        as_values, copies_at_end, is_pure, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
         runs_in_portions: likewise.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
@@ -125,6 +126,7 @@ class Planned(Frozen):
     copy_all: Callable[[], Execute | None]
     copies_at_end: bool
     uses_routines: bool
+    is_pure: bool
     is_read_only: bool
     may_only_read: bool
     intents: Locks
@@ -258,6 +260,9 @@ def plan_statement(
         copy_all=cache(partial(_copy_all, builder, node, with_routines)),
         copies_at_end=uses_routines or copied.has_subqueries(node),
         uses_routines=uses_routines,
+        is_pure=isinstance(bound, plan.Select)
+        and may_only_read
+        and not (uses_routines or plan_is_volatile(bound.input)),
         is_read_only=parsed.is_read_only and may_only_read and not calls_writer,
         may_only_read=may_only_read,
         intents={} if only_explains or isinstance(node, plan.SchemaPlan) else tables.locked,

@@ -41,6 +41,7 @@ class PreparedStatement:
         columns: the result columns; empty if it returns no rows.
         as_values: for a routine, turns a row that was made for clients into values again; None if it needs no change.
         copies_at_end: for the INSERT of a COPY, whether all rows must be one execution; see `session.copying`.
+        is_pure: whether it is a query without effects, so that a run can be dropped or repeated.
         is_read_only: whether it cannot change data.
         may_only_read: whether it changes data only if its VOLATILE functions or its procedure do.
         literal_checks: `literal_casts.checks`, for parameters that stand for literals.
@@ -74,6 +75,7 @@ class PreparedStatement:
         "column_types",
         "columns",
         "copies_at_end",
+        "is_pure",
         "is_read_only",
         "leeway",
         "literal_checks",
@@ -96,6 +98,7 @@ class PreparedStatement:
         self.column_types, self.as_values = planned.column_types, planned.as_values
         self.is_read_only, self.may_only_read = planned.is_read_only, planned.may_only_read
         self.uses_routines, self.copies_at_end = planned.uses_routines, planned.copies_at_end
+        self.is_pure = planned.is_pure
         self.needs, self.runs_in_portions = planned.needs, planned.runs_in_portions
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks

@@ -22,7 +22,12 @@ class OpenView(Frozen):
 
 
 class OpenFreshView(Frozen):
-    """Asks for a view with every write that any node has acknowledged so far (read index). Result: a `ReadView`."""
+    """Asks for a view with every write that any node has acknowledged so far (read index). Result: a `ReadView`.
+
+    If `since_arrival`, it is enough that the view has what was acknowledged before the statement reached this node.
+    """
+
+    since_arrival: bool = False
 
 
 class Lock(Frozen):

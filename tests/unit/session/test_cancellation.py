@@ -204,7 +204,7 @@ def test_a_cancelled_statement_ends_at_once(database: SessionDatabase, name: str
     session = database.session()
     begin(session, name)
     prepare(database, STATEMENTS[name])
-    steps = paced(session.session.execute(session.request(STATEMENTS[name])))
+    steps = paced(session.steps(session.request(STATEMENTS[name])))
     with counted_turns(5):
         pauses = 0
         answer: Answer = None

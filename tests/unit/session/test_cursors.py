@@ -123,7 +123,7 @@ def test_what_a_cursor_holds_is_let_go(session: LocalSession) -> None:
 def test_a_portal_gives_the_rows_of_a_query_in_portions(session: LocalSession) -> None:
     def ask(portal: Portal) -> StatementReply:
         request = replace(session.request("SELECT a FROM t ORDER BY a"), portal=portal)
-        (reply,) = session.replies(session.session.execute(request))
+        (reply,) = session.replies(session.steps(request))
         return reply
 
     session.execute("BEGIN")

@@ -11,7 +11,7 @@ def test_declared_types_of_its_own_parameters_are_not_those_of_the_statement() -
     session = SessionDatabase().session()
     session.execute("PREPARE next (TEXT, INTEGER) AS SELECT $1 || 'x', $2 + 1")
     request = replace(session.request("EXECUTE next('a', $1)", 5), parameter_types=("integer",))
-    replies = session.replies(session.session.execute(request))
+    replies = session.replies(session.steps(request))
     assert [(reply.rows, reply.error) for reply in replies] == [([("ax", 6)], None)]
 
 
@@ -19,5 +19,5 @@ def test_rows_and_names_of_objects_are_arguments() -> None:
     session = SessionDatabase().session()
     session.execute("CREATE TYPE pair AS (a INTEGER, b TEXT)")
     session.execute("PREPARE p (pair, regclass, regtype[]) AS SELECT ($1).b, $2::oid, $3[1]::text")
-    replies = session.replies(session.session.execute(session.request("EXECUTE p((1, 'x y'), 'pg_class', '{int4}')")))
+    replies = session.replies(session.steps(session.request("EXECUTE p((1, 'x y'), 'pg_class', '{int4}')")))
     assert [(reply.rows, reply.error) for reply in replies] == [([("x y", 1259, "integer")], None)]

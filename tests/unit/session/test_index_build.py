@@ -62,7 +62,7 @@ class Statement:
         self.error: MyNodeError | None = None
         self.tag: str | None = None
         self._database = database
-        self._steps = session.session.execute(session.request(sql, is_retry=is_retry))
+        self._steps = session.steps(session.request(sql, is_retry=is_retry))
         self._effect = next(self._steps)
 
     @property

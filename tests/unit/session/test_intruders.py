@@ -141,7 +141,7 @@ def test_connect_counts_for_the_user_that_logged_in(database: SessionDatabase, e
 def test_a_role_sees_only_the_texts_of_its_own_statements(database: SessionDatabase, eve: LocalSession) -> None:
     def count(session: LocalSession, sql: str) -> None:
         session.execute(sql)
-        session.session.ended(0.1, 1, None)
+        session.session.count(0.1, 1, None)
 
     administer(database, "CREATE ROLE anon ROLE eve")
     for session, sql in (
@@ -169,7 +169,7 @@ def test_a_state_from_the_client_lifts_no_limit(database: SessionDatabase, user:
 
 def test_a_start_up_option_lifts_no_limit(eve: LocalSession) -> None:
     request = replace(eve.request("SET temp_file_limit = '-1'"), at_start=True)
-    assert [reply.error.sqlstate for reply in eve.replies(eve.session.execute(request))] == ["42501"]
+    assert [reply.error.sqlstate for reply in eve.replies(eve.steps(request))] == ["42501"]
 
 
 def test_errors_quote_only_readable_columns(database: SessionDatabase, eve: LocalSession) -> None:

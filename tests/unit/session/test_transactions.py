@@ -238,7 +238,7 @@ def test_after_a_failure_only_a_rollback_helps(database: SessionDatabase, sessio
 
 def test_no_error_inside_a_transaction_is_worth_sending_again(session: LocalSession) -> None:
     session.execute("BEGIN")
-    steps = session.session.execute(session.request("SELECT value FROM t"))
+    steps = session.steps(session.request("SELECT value FROM t"))
     assert isinstance(next(steps), OpenFreshView)
     final = steps.throw(QueryCanceledError("too late"))
     assert isinstance(final, Emit)
@@ -249,7 +249,7 @@ def test_no_error_inside_a_transaction_is_worth_sending_again(session: LocalSess
 
 def test_a_crash_of_ours_fails_the_transaction(session: LocalSession) -> None:
     session.execute("BEGIN")
-    steps = session.session.execute(session.request("SELECT value FROM t"))
+    steps = session.steps(session.request("SELECT value FROM t"))
     next(steps)
     with pytest.raises(ZeroDivisionError):
         steps.throw(ZeroDivisionError())

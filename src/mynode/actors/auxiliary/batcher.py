@@ -14,7 +14,6 @@ from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.commit_delay import CommitDelay
-from mynode.actors.plumbing.driving import drive
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
@@ -25,12 +24,12 @@ from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
-from mynode.base.pausing import TURN_S, Pause, TooLongError, paced
+from mynode.base.pausing import Pause, paced
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import LeaderChange
-from mynode.session.batch import TOO_LONG, Batch, Batches, Member
+from mynode.session.batch import Batch, Batches, Member
 from mynode.session.batch_messages import (
     BatchAnswer,
     BatchAnswers,
@@ -41,7 +40,6 @@ from mynode.session.batch_messages import (
     Returned,
     Settled,
 )
-from mynode.session.effects import Answer, SessionEffect
 from mynode.transactions.lock_messages import TurnedAway
 
 MOST_WAITING: Final = 2 * MAX_SESSIONS
@@ -49,9 +47,6 @@ MOST_WAITING: Final = 2 * MAX_SESSIONS
 MOST_PROPOSED: Final = 2
 """While the disks write one batch, the next one can reach them. More would only make batches smaller."""
 _MOST_IN_TURN: Final = 256
-_SLOW_TURNS: Final = 16
-_SLOW_REST_S: Final = 10 * TURN_S
-"""After each turn of `_add_slowly`. So it delays the other jobs for a tenth of the time at most."""
 
 
 class _Task(Struct, eq=False):
@@ -120,8 +115,6 @@ class BatcherActor:
         self._scheduler = scheduler
         self._commits: deque[_Task] = deque()
         self._statements: deque[_Task] = deque()
-        self._slow_from = 0.0
-        """When `_add_slowly` may run again."""
         self._delay = CommitDelay()
         self._proposed: list[_Proposal] = []
         self._in_turn = self._penalty = 0
@@ -211,8 +204,10 @@ class BatcherActor:
     async def _run_batch(self) -> None:
         batch = self._batches.begin(self._access.newest_view, self._gate.held, self._gate.must_wait)
         earlier = [each.batch for each in self._proposed]
-        # COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
-        members = await self._fill(batch, self._commits) + await self._fill(batch, self._statements)
+        members: list[tuple[_Task, Member]] = []
+        with closing(paced(self._fill(batch, members))) as pauses:
+            for _ in pauses:
+                await trio.lowlevel.checkpoint()
         if any(map(batch.depends_on, earlier)):
             batch.drop()
             self._in_turn = self._penalty = min(2 * self._penalty + 2, _MOST_IN_TURN)
@@ -220,8 +215,8 @@ class BatcherActor:
                 self._put_back(task)
         elif not batch.has_writes and any(task.is_unsure or member.asked for task, member in members):
             batch.drop()  # A fresh view neither bars an earlier attempt nor checks locks. The sessions can do that.
-            for task, member in members:
-                self._answer(task, Returned(task.is_unsure, is_unfit=bool(member.asked)))
+            for task, _ in members:
+                self._answer(task, Returned(task.is_unsure))
         elif members:
             self._in_turn, self._penalty = max(0, self._in_turn - 1), self._penalty // (2 if earlier else 1)
             self._propose(batch, members)
@@ -265,39 +260,28 @@ class BatcherActor:
                 task.is_unsure |= may_commit_later(outcome, batch.reads)
                 self._try_again(task, batch, member, outcome if isinstance(outcome, TurnedAway) else None)
 
-    async def _fill(self, batch: Batch, waiting: deque[_Task]) -> list[tuple[_Task, Member]]:
-        """Run waiting jobs until the batch is full."""
-        members: list[tuple[_Task, Member]] = []
-        later: list[_Task] = []
-        term = self._led_term()
-        while waiting and not batch.is_full:
-            if self._scheduler.is_busy():
-                await trio.lowlevel.checkpoint()
-                term = self._led_term()
-            task = waiting.popleft()
-            is_again = task.is_unsure or task.tries > 0
-            added = batch.add(task.job, is_again=is_again) if task.term == term else Returned(is_unsure=False)
-            if added is TOO_LONG and trio.current_time() >= self._slow_from:
-                added = await self._add_slowly(batch, task.job, is_again=is_again)
-            if isinstance(added, Member):
-                members.append((task, added))
-            elif added is None:
-                later.append(task)
-            elif task.is_unsure and not isinstance(added, Settled):
-                self._answer(task, Returned(is_unsure=True))
-            else:
-                self._answer(task, added)
-        waiting.extendleft(reversed(later))
-        return members
+    def _fill(self, batch: Batch, members: list[tuple[_Task, Member]]) -> Generator[Pause]:
+        """Under `paced`: run waiting jobs until the batch is full.
 
-    async def _add_slowly(self, batch: Batch, job: Job, *, is_again: bool) -> Member | BatchAnswer | None:
-        """Run a job with a few pauses, since it may only lack its plans.
-
-        Running alone would make them too, but on the node of its session. The leader might never get them.
+        COMMITs come first: their entry releases their locks, so the statements may then change the same rows.
         """
-        added, turns = await _in_few_turns(paced(batch.add_with_pauses(job, is_again=is_again)))
-        self._slow_from = trio.current_time() + (turns + 1) * _SLOW_REST_S
-        return added
+        for waiting in (self._commits, self._statements):
+            later: list[_Task] = []
+            while waiting and not batch.is_full:
+                if self._scheduler.is_busy():
+                    yield Pause()
+                task = waiting.popleft()
+                is_again, is_ours = task.is_unsure or task.tries > 0, task.term == self._led_term()
+                added = batch.add(task.job, is_again=is_again) if is_ours else Returned(is_unsure=False)
+                if isinstance(added, Member):
+                    members.append((task, added))
+                elif added is None:
+                    later.append(task)
+                elif task.is_unsure and not isinstance(added, Settled):
+                    self._answer(task, Returned(is_unsure=True))
+                else:
+                    self._answer(task, added)
+            waiting.extendleft(reversed(later))
 
     def _try_again(self, task: _Task, batch: Batch, member: Member, turned_away: TurnedAway | None) -> None:
         """The job's batch has lost a conflict, or was turned away, perhaps only because of other jobs."""
@@ -328,18 +312,3 @@ class BatcherActor:
             else:
                 self._links.post(node, (BatchAnswers(epoch, answers),))
         self._answers.clear()
-
-
-async def _in_few_turns[T](steps: Generator[SessionEffect | Pause, Answer, T]) -> tuple[T, int]:
-    """The result of the steps, and how often they paused. They get `TooLongError` if they wait, or pause too often."""
-    turns = 0
-
-    async def pause(effect: object) -> None:
-        nonlocal turns
-        if not isinstance(effect, Pause) or turns == _SLOW_TURNS:
-            raise TooLongError("the statement is too long for a batch")
-        turns += 1
-        await trio.lowlevel.checkpoint()
-
-    with closing(steps):
-        return await drive(steps, pause), turns

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Awaitable, Callable, Generator
 from random import Random
-from typing import Final
+from typing import Any, Final
 
 import trio
 
@@ -19,21 +19,25 @@ LAST_BACKOFF_S: Final = 0.25
 async def drive[T](
     steps: Generator[SessionEffect | Pause, Answer, T],
     perform: Callable[[SessionEffect | Pause], Awaitable[Answer]],
+    pending: Any = None,
 ) -> T:
     """Run the steps to their end and return their result. `perform` carries out each effect that they yield.
 
     If `perform` raises a `MyNodeError`, the step that yielded the effect gets it.
+
+    Args:
+        pending: the effect that the steps have last yielded, if they have begun.
     """
     answer: Answer = None
     error: MyNodeError | None = None
     while True:
         try:
-            effect = steps.send(answer) if error is None else steps.throw(error)
+            effect = pending or (steps.send(answer) if error is None else steps.throw(error))
         except StopIteration as stop:
             result: T = stop.value
             return result
         finally:  # An error that comes back has this frame in its traceback, and the cycle would keep a view.
-            answer, error = None, None
+            answer, error, pending = None, None, None
         try:
             answer = await perform(effect)
         except MyNodeError as failure:

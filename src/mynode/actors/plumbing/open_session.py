@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable
+from collections.abc import Callable, Mapping
 from enum import Enum
 from math import inf
 from typing import Final
@@ -20,13 +20,22 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
 from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
-from mynode.session.backends import terminated
-from mynode.session.effects import Lock
+from mynode.session.backends import Activity, terminated
+from mynode.session.effects import Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
 from mynode.session.session import Session
-from mynode.session.statistics import StatementCounts
 from mynode.session.vacuum import Vacuum
 
 log = structlog.get_logger(__name__)
+
+_WAITS: Final[Mapping[type, str]] = {
+    OpenView: "view_ms",
+    OpenFreshView: "view_ms",
+    Propose: "commit_ms",
+    RunInBatch: "commit_ms",
+    Lock: "locks_ms",
+    Emit: "client_ms",
+}
+"""Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
 
 
 class Timeouts(Frozen):
@@ -93,13 +102,13 @@ class OpenSession:
         wake: asks rpc_front to call `release_idle` soon.
 
     Attributes:
-        started: when the current or last statement began, by Trio's clock.
+        backend: the session as others see it. Its `activity` is timed by Trio's clock.
         view_deadline: when the view that it holds is too old.
         succeeded: the sequence number of the last statement that succeeded.
         seat: for a statement that takes turns with others, or a transaction that holds much memory; see `turns`.
         waits: how many ms the statement has waited, by what for; only if slow statements are logged.
-        effect: what the running statement waits for, or has last waited for.
         locks: those of the session.
+        ending: why the transaction must end as soon as the session is idle.
         is_holding: whether the last statement has left a transaction or a cursor open.
         sending: the interruption of a statement that waits for its client to read a part of its result.
     """
@@ -122,24 +131,20 @@ class OpenSession:
         self._access = access
         self._scheduler = scheduler
         self._health = health
-        self.started = 0.0
         self.view_deadline = inf
         self.succeeded = 0
         self.seat: Seat | None = None
         self.waits: Counter[str] = Counter()
         self.sending: Interruption | None = None
-        self.effect: object = None
         self.is_holding = False
         self._data, self.locks = session.data, session.data.locks
-        self._is_running = False
-        self._ending: MyNodeError | None = None
-        """Why the transaction must end as soon as the session is idle."""
-        self._idle_deadline = inf
-        self._idle_since = 0.0
+        self.ending: MyNodeError | None = None
+        self._copied_at = -inf
+        """When its COPY was last found to wait for data."""
         self._first_version: Version = 0
-        """The node's newest version when the transaction began, or the statement if there is none."""
-        backend = session.data.backend
-        backend.effect, backend.roll_back = lambda: self.effect, self._terminate
+        """The node's newest version when the transaction began."""
+        backend = self.backend = session.data.backend
+        backend.roll_back = self._terminate
         backend.oldest_version = self._oldest_version
 
     @property
@@ -147,34 +152,55 @@ class OpenSession:
         """Whether an explicit transaction is open, failed or not."""
         return self.session.transaction_status is not TransactionStatus.IDLE
 
+    @property
+    def activity(self) -> Activity:
+        """The run of the current or last statement."""
+        return self.backend.activity
+
+    @property
+    def limit_ms(self) -> float:
+        """How long the running statement may take, by the limits of its session and the node."""
+        own_ms = self._data.limit_ms
+        return (1000 * self.timeouts.statement_s if own_ms is None else own_ms) or inf
+
     # --- a statement --------------------------------------------------------------------------------------------------
 
-    def begin(self, now: float) -> None:
-        """A statement begins."""
-        if self._ending is not None:
+    def begin(self, now: float, version: Version) -> None:
+        """A statement begins, with an `Activity` of its own. `version` is the node's newest."""
+        if self.ending is not None:
             self.release_idle(now)
-        self.started, self._is_running = now, True
+        self.backend.activity = Activity(now, version)
         if (block := self._data.block) is None or not block.holds_view:
             self.view_deadline = inf
             if block is None:
-                self._first_version = self._access.newest_view.version
+                self._first_version = version
+
+    def leave_batch(self, took_view: float | None) -> None:
+        """A pure query goes on alone, so it needs an `Activity` of its own. It may have got a view at that time."""
+        self.backend.activity = Activity(self.activity.started, self.activity.version)
+        if took_view is not None:
+            self.took_view(took_view)
 
     def _oldest_version(self) -> Version | None:
-        block = self._data.block
+        block, activity = self._data.block, self.activity
+        is_running = activity.took_s is None
         if block is None:
-            return self._first_version if self._is_running and not isinstance(self.effect, Vacuum) else None
-        if not self._is_running and (not block.can_time_out or trio.current_time() - self._idle_since > IDLE_HOLD_S):
+            return activity.version if is_running and not isinstance(activity.effect, Vacuum) else None
+        if not is_running and (not block.can_time_out or trio.current_time() - self._idle_since > IDLE_HOLD_S):
             return None
         transaction = block.transaction
         return self._first_version if transaction is None else min(self._first_version, transaction.version)
 
     def deadline(self, request: StatementRequest) -> float:
-        """When the short statement must end, by the limits of its client, its session and the node."""
-        own_ms = self._data.state.settings.effective.statement_timeout_ms
-        limit_s = (self.timeouts.statement_s if own_ms is None else own_ms / 1000) or inf
-        deadline = self.started + min(request.timeout_ms / 1000, limit_s)
-        waits_with_view = type(self.effect) is Lock and self._data.block is not None
+        """When a statement that waits in a batch must end."""
+        activity = self.backend.activity
+        deadline = activity.started + min(request.timeout_ms, self.limit_ms) / 1000
+        waits_with_view = type(activity.effect) is Lock and self._data.block is not None
         return min(deadline, self.view_deadline) if waits_with_view else deadline
+
+    def note_wait(self, effect: object, seconds: float) -> None:
+        """The statement has waited so long for this effect."""
+        self.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * seconds)
 
     def took_view(self, now: float) -> None:
         """The statement has got a view."""
@@ -187,46 +213,60 @@ class OpenSession:
             self._access.unlock(locks.releases)
             locks.releases = []
 
-    def end(self, now: float, reply: StatementReply | None, counts: StatementCounts | None = None) -> None:
+    def end(self, now: float, request: StatementRequest, reply: StatementReply | None) -> None:
         """The statement has ended, with this final reply. Keep only what the transaction or a cursor needs."""
-        session, data, seconds = self.session, self._data, now - self.started
-        self._is_running, self.effect, rows, sqlstate = False, None, 0, None
-        if reply is not None and reply.completion is not None:
-            self.succeeded, rows = reply.sequence, reply.completion.rows_affected
+        session, data, backend, rows, sqlstate = self.session, self._data, self.backend, 0, None
+        activity = backend.activity
+        seconds = activity.took_s = now - activity.started
+        activity.effect, backend.progress, backend.is_terminated = None, None, False
+        if reply is not None and (completion := reply.completion) is not None:
+            self.succeeded, rows = reply.sequence, completion.rows_affected
+            if request.is_bulk:
+                session.count_calls(completion.runs - 1)
         elif reply is not None and reply.error is not None:
             sqlstate = reply.error.sqlstate
             if sqlstate == CorruptionError.sqlstate:
                 self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
-        if reply is None or reply.parameter_types is None:
-            session.ended(seconds, rows, sqlstate, counts)
-        else:
-            session.described(seconds)
+        if reply is None or reply.parameter_types is None:  # A description is not a call.
+            session.count(seconds, rows, sqlstate)
         if seconds >= self.timeouts.logged_s:
-            text, plan = session.explained(self._access.newest_view)
-            waits = {name: ms for name, ms in self.waits.items() if ms}
-            log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=sqlstate, **waits, plan=plan)
+            self.log_slow(seconds, sqlstate)
         if self.waits:
             self.waits.clear()
         if data.advisory.is_used:
             data.settle_advisory_locks()
-        if data.block is not None or data.cursors.by_name:
-            self.is_holding, self._idle_since = True, now
-            self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
-        else:
-            self.is_holding, self._ending, self._idle_deadline = False, None, inf
+        self.is_holding = data.block is not None or bool(data.cursors.by_name)
+        if not self.is_holding:
+            self.ending = None
         if self.seat is not None or (self.is_holding and data.held_bytes > SMALL_BYTES):
             self._give_back()
         if self.locks.releases:
             self.send_releases()
 
+    def log_slow(self, seconds: float, sqlstate: str | None = None) -> None:
+        """Log the statement that has ended, with its `waits`."""
+        text, plan = self.session.explained(self._access.newest_view)
+        waits = {name: ms for name, ms in self.waits.items() if ms}
+        log.warning("slow statement", ms=round(1000 * seconds), sql=text, error=sqlstate, **waits, plan=plan)
+        self.waits.clear()
+
     # --- between statements -------------------------------------------------------------------------------------------
+
+    @property
+    def _idle_since(self) -> float:
+        return self.activity.started + (self.activity.took_s or 0)
+
+    @property
+    def _idle_deadline(self) -> float:
+        timeout_s = self.session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
+        return max(self._idle_since, self._copied_at) + timeout_s
 
     def idle_until(self) -> float:
         """When `release_idle` has something to do."""
         if (block := self._data.block) is None and not self._data.cursors.by_name:
             return inf
-        if self._ending is not None:
-            return self.started
+        if self.ending is not None:
+            return self.activity.started
         if block is None or not block.holds_view:
             return self._idle_deadline
         unused = inf if self._data.cursors.by_name else self._idle_since + IDLE_VIEW_S
@@ -235,23 +275,22 @@ class OpenSession:
     def release_idle(self, now: float) -> None:
         """Release what an idle session must not hold any longer."""
         session = self.session
-        if self._ending is not None:
-            session.end_transaction(self._ending)
+        if self.ending is not None:
+            session.end_transaction(self.ending)
             session.data.settle_advisory_locks()
-            self._idle_deadline, self._ending = inf, None
+            self.ending = None
             self._give_back()
         elif now >= self._idle_deadline and self._data.backend.client.copy:  # It waits for data, so it is not idle.
-            self._idle_deadline = now + session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
+            self._copied_at = now
         elif now >= self._idle_deadline:
             session.time_out_transaction()
-            self._idle_deadline = inf
         elif session.holds_view and now >= self.idle_until():
             session.let_go_of_view()
         self.send_releases()
 
     def _terminate(self) -> None:
         """For `pg_terminate_backend`: end the transaction, after the cancelled statement if one runs."""
-        self._ending = terminated()
+        self.ending = terminated()
         self._wake()
 
     def close(self) -> None:
@@ -274,9 +313,9 @@ class OpenSession:
         if self.sending is not None:
             self.sending.request(Reason.MEMORY)
             return True
-        if self._is_running or not self.session.is_holding:
+        if self.activity.took_s is None or not self.session.is_holding:
             return False
-        self._ending = self._scheduler.used_up()
+        self.ending = self._scheduler.used_up()
         self._wake()
         return True
 

@@ -1,15 +1,4 @@
-"""Carries out the effects of short statements for rpc_front, so that those which wait together share one request.
-
-Queries run early, on the newest view, while their fresh view is on its way. Later ones then wait for the next request,
-and that waits until the clients have had a moment to send more. So busy clients share one round trip instead of taking
-turns in two groups. That matters, because a round trip costs as much processor time as a dozen reads by key.
-
-    rpc_front      begins 16 ─ runs them on the newest view ─ it was fresh: replies ─ begins 16 ─ …
-    raft                   └── a round trip to a majority ──┘                                 └── …
-
-The first statement of a transaction cannot run early. It waits while the node is busy with the later statements of
-other transactions, so that more can join it. The node never idles for this.
-"""
+"""Carries out the effects of rpc_front's batches, so that statements which wait together share one request."""
 
 from __future__ import annotations
 
@@ -23,41 +12,47 @@ import trio
 from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, RunEarly
+from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs
 from mynode.actors.shared.links import PeerLinks
 from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term
 from mynode.base.invariant import unreachable
 from mynode.base.limits import BATCH_JOBS, BATCH_PATIENCE_S
 from mynode.mvcc.view import ReadView
 from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Returned
-from mynode.session.effects import (
-    Answer,
-    EarlyQuery,
-    Lock,
-    OpenFreshView,
-    OpenView,
-    RunInBatch,
-    SessionEffect,
-)
+from mynode.session.effects import Answer, Lock, OpenFreshView, OpenView, RunInBatch
 from mynode.transactions.lock_messages import Busy
 
-FEWEST_EARLY: Final = 3
-"""Fewer queries take less time than waking rpc_front once more."""
-_FEWEST_BUSY: Final = 3
-MOST_OVERTAKING: Final = 100
-"""A request for a fresh view waits only during turns that answer several clients, and for about so many answers."""
+SHARED: Final = OpenFreshView, OpenView, Lock, RunInBatch
+"""The effects for which a statement can wait in a batch."""
+
+
+class Guess(Frozen):
+    """Comes before a fresh view, and is likely to be that view; see `ReadAsk.guess`."""
+
+    view: ReadView
+
+
+class _Ask[T](Frozen):
+    """Who waits for a reply. `round` is given if the reply is a fresh view."""
+
+    waiters: list[T]
+    round: int = 0
+    is_guess: bool = False
 
 
 class ShortWaits[T]:
-    """The waits of short statements. Answers come through the front's inbox, and end up in `ready`.
+    """The waits of a node's batches. Answers come through the front's inbox, and end up in `ready`.
 
     Attributes:
-        ready: statements that can continue, each with its answer or its error, and those that get `RunEarly`.
-        is_gathering: whether statements wait for the next fresh view, which is asked for after `end_gathering`.
+        ready: the waiters that can continue, each with its answer or its error.
+        round: the number of the next request for a fresh view.
+        confirmed: the highest number of such a request that has been answered. The node's newest view has all that was
+            acknowledged before it left.
 
-    Invariants: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first. `_early` is a part of
-    `_readers`. A statement gets its `RunEarly` before its fresh view, or not at all.
+    Invariants: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first. A waiter gets its
+    `Guess` before its fresh view, or not at all.
     """
 
     def __init__(
@@ -80,104 +75,73 @@ class ShortWaits[T]:
         self._epoch = random.getrandbits(62)
         self._leader: tuple[NodeId, Term] | None = None
         self._readers: list[T] = []
-        self._early: list[T] = []
-        self._fresh: Reply[ReadView] | None = None
-        """The request whose statements have run early, until the next one may leave."""
         self._asked: dict[Reply[ReadView], list[T]] = {}
-        """The requests for views that are neither answered nor abandoned, with their statements."""
+        """The requests for views that are neither answered nor abandoned, with their waiters."""
         self._jobs: list[tuple[T, Job]] = []
         self._sent: dict[int, tuple[T, float]] = {}
         self._number = 0
-        self._overtaken = 0
-        """How many answers `_readers` have waited for."""
         self.ready: list[tuple[T, Answer]] = []
-        self.is_gathering = False
+        self.round, self.confirmed = 1, 0
 
-    def begin(self, statement: T, effect: SessionEffect) -> None:
+    def begin(self, waiter: T, effect: OpenFreshView | OpenView | Lock | RunInBatch) -> None:
         """Begin to wait for an effect. What can be shared leaves with `flush`."""
-        if type(effect) is EarlyQuery:
-            self._readers.append(statement)
-            self._early.append(statement)
-        elif type(effect) is RunInBatch:
-            self._jobs.append((statement, effect.job))
-        elif type(effect) is OpenFreshView:
-            self._readers.append(statement)
-        elif type(effect) is Lock:
-            granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, [statement])
-            self._access.ask_locks(effect, granted)
-        elif type(effect) is OpenView:
-            view: Forwarded[ReadView] = Forwarded(self._front.post, waiting := [statement])
-            self._asked[view] = waiting
-            self._access.ask_view(effect.at_least, view)
-        else:
-            unreachable(f"a short statement cannot wait for {effect}")
+        match effect:
+            case RunInBatch():
+                self._jobs.append((waiter, effect.job))
+            case Lock():
+                granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, _Ask([waiter]))
+                self._access.ask_locks(effect, granted)
+            case OpenFreshView():
+                self._readers.append(waiter)
+            case OpenView():
+                view: Forwarded[ReadView] = Forwarded(self._front.post, _Ask(waiters := [waiter]))
+                self._asked[view] = waiters
+                self._access.ask_view(effect.at_least, view)
 
-    def flush(self, answered: int = 0) -> None:
-        """Send the jobs for the batcher, and ask for a fresh view. Without a leader, no request waits for another.
-
-        Args:
-            answered: how many connections get a reply in this turn.
-        """
-        if self._readers and (self._fresh is None or self._leader is None):
-            self._overtaken += answered
-            if self._early or answered < max(_FEWEST_BUSY, len(self._readers)) or self._overtaken > MOST_OVERTAKING:
-                self._ask_for_view()
-            else:
-                self.is_gathering = True
+    def flush(self, guessing: T | None = None) -> None:
+        """Ask for a fresh view, and send the jobs for the batcher. `guessing` is a reader that wants a `Guess`."""
+        if self._readers:
+            self._ask_for_view(guessing)
         while self._jobs:
             jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
             numbered = list(enumerate([job for _, job in jobs], self._number + 1))
             if self._send(numbered):
                 deadline = trio.current_time() + BATCH_PATIENCE_S
-                self._sent.update(enumerate([(statement, deadline) for statement, _ in jobs], self._number + 1))
+                self._sent.update(enumerate([(waiter, deadline) for waiter, _ in jobs], self._number + 1))
                 self._number += len(jobs)
             else:
-                self.ready += [(statement, Returned(is_unsure=False)) for statement, _ in jobs]
+                self.ready += [(waiter, Returned(is_unsure=False)) for waiter, _ in jobs]
 
-    def _ask_for_view(self) -> None:
-        readers, early, self._readers, self._early = self._readers, self._early, [], []
-        self._overtaken = 0
-        fresh: Forwarded[ReadView] = Forwarded(self._front.post, readers)
-
-        def meanwhile(view: ReadView) -> None:
-            self._front.post(RunEarly(early, fresh, view))
-
+    def _ask_for_view(self, guessing: T | None) -> None:
+        readers, self._readers, post = self._readers, [], self._front.post
+        fresh: Forwarded[ReadView] = Forwarded(post, _Ask(readers, self.round))
+        self.round += 1
         try:
-            self._access.ask_fresh_view(fresh, meanwhile if len(early) >= FEWEST_EARLY else None)
+            self._access.ask_fresh_view(fresh, None if guessing is None else Forwarded(post, _Ask([guessing], 0, True)))
         except MyNodeError as error:
-            self.ready += zip(readers, repeat(error))
+            self.ready += zip(readers, repeat(error.with_traceback(None)))
         else:
             self._asked[fresh] = readers
 
-    def forget(self, statement: T) -> None:
-        """The statement waits no more. A node that cannot reach its leader would otherwise keep it and its session."""
-        for waiting in (self._readers, self._early, *self._asked.values()):
-            if statement in waiting:
-                waiting.remove(statement)
-        for reply in [reply for reply, waiting in self._asked.items() if not waiting]:
+    def forget(self, waiter: T) -> None:
+        """It waits no more. A node that cannot reach its leader would otherwise keep it and its session."""
+        for waiters in (self._readers, *self._asked.values()):
+            if waiter in waiters:
+                waiters.remove(waiter)
+        for reply in [reply for reply, waiters in self._asked.items() if not waiters]:
             del self._asked[reply]
             reply.abandoned = True
-            if reply is self._fresh:
-                self._fresh = None
 
-    def run_early(self, message: RunEarly) -> None:
-        """Let the statements run, and hold further requests for a fresh view back."""
-        self.ready += zip(message.statements, repeat(message))
-        if not message.fresh.abandoned:  # It may never be answered.
-            self._fresh = message.fresh
-
-    def take(self, reply: Forwarded[Any], statements: list[T]) -> None:
-        """Take a view or a lock for these statements."""
-        self.ready += zip(statements, repeat(reply.outcome()))
+    def take(self, reply: Forwarded[Any]) -> None:
+        """Take a view or a lock."""
+        ask, answer = reply.subject, reply.outcome()
+        if not isinstance(ask, _Ask):
+            unreachable("rpc_front has asked for nothing else")
+        if isinstance(answer, ReadView):
+            self.confirmed = max(self.confirmed, ask.round)
+            answer = Guess(answer) if ask.is_guess else answer
+        self.ready += zip(ask.waiters, repeat(answer))
         self._asked.pop(reply, None)
-        if reply is self._fresh:
-            self.is_gathering = bool(self._readers)
-            if not self.is_gathering:
-                self._fresh = None
-
-    def end_gathering(self) -> None:
-        """Let the next `flush` ask for a fresh view."""
-        self.is_gathering, self._fresh = False, None
 
     def _send(self, jobs: list[tuple[int, Job]]) -> bool:
         if self._leader is None:

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import itertools
-from collections.abc import Callable
 from math import inf
 from random import Random
 from typing import Final
@@ -121,9 +120,9 @@ class StateAccess:
         self.ask_fresh_view(fresh)
         return await fresh.wait()
 
-    def ask_fresh_view(self, reply: Reply[ReadView], meanwhile: Callable[[ReadView], None] | None = None) -> None:
-        """Like `open_fresh_view`, but the caller waits for the reply. For `meanwhile`, see `ReadAsk`."""
-        self._ask_raft(ReadAsk(reply, meanwhile))
+    def ask_fresh_view(self, reply: Reply[ReadView], guess: Reply[ReadView] | None = None) -> None:
+        """Like `open_fresh_view`, but the caller waits for the reply. For `guess`, see `ReadAsk`."""
+        self._ask_raft(ReadAsk(reply, guess))
 
     def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:
         """Carry out this effect. A release of its locks withdraws the request."""

@@ -8,7 +8,7 @@ from unittest.mock import patch
 import pytest
 
 from mynode.base.errors import QueryCanceledError
-from mynode.base.pausing import Pause, TooLongError, counted_turns, paced, pause_if_due, without_pause
+from mynode.base.pausing import Pause, counted_turns, paced, pause_if_due, without_waits
 from mynode.sql import engine
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.functions.sleeping import Sleep
@@ -51,8 +51,6 @@ def test_others_wait_for_the_first() -> None:
     work = Work()
     first, second = work.statement(), work.statement()
     assert (type(next(first)), type(next(second))) == (Pause, Sleep)
-    with pytest.raises(TooLongError):
-        without_pause(work.get)
     assert effects(first)[-1] == "plan"
     assert effects(second) == ["plan"]
     assert work.begun == 1
@@ -72,14 +70,16 @@ def test_they_do_not_depend_on_it(is_cancelled) -> None:
     assert (seen[-1], Sleep in seen, work.begun) == ("plan", not is_cancelled, 2)
 
 
-def test_a_batch_gives_up_once_and_tries_again_later() -> None:
+def test_a_statement_that_cannot_wait_does_the_work_itself_and_gets_time_for_it() -> None:
     work = Work()
-    for calls, begun in ((0, 1), (0, 1), (100_000, 2)):
-        for _ in range(calls):
-            pause_if_due()
-        with pytest.raises(TooLongError):
-            without_pause(work.get)
-        assert work.begun == begun
+    first = work.statement()
+    next(first)
+
+    def steps():
+        yield without_waits(0, work.get)
+
+    assert (set(effects(paced(steps()))), work.begun) == ({Pause, "plan"}, 2)
+    first.close()
 
 
 def test_concurrent_calls_of_a_routine_plan_its_statement_once() -> None:

@@ -40,7 +40,7 @@ def longest_turn_s(session: LocalSession, sql: str, errors: Sequence[str] = ()) 
                 turns.append(thread_time() - began)
             answer = None if isinstance(effect, Pause) else (yield effect)
 
-    replies = session.replies(timed(paced(session.session.execute(session.request(sql)))))
+    replies = session.replies(timed(paced(session.steps(session.request(sql)))))
     error = replies[-1].error
     assert error is None or error.sqlstate[:2] in errors, f"{sql}: {error.message}"
     return max(turns)

@@ -214,7 +214,7 @@ def test_a_client_fetches_from_the_cursors_that_a_function_returns(session):
 def test_void_parameters_stand_for_results_as_jdbc_sends_them(session, sql):
     session.execute("CREATE PROCEDURE same(OUT b integer, a integer) LANGUAGE sql AS 'SELECT a'")
     request = changed(session.request(sql, None, 7), parameter_types=("void", "integer"))
-    assert [row for reply in session.replies(session.session.execute(request)) for row in reply.rows] == [(7,)]
+    assert [row for reply in session.replies(session.steps(request)) for row in reply.rows] == [(7,)]
 
 
 def test_a_function_can_be_the_first_temporary_object(database, session):

@@ -1,0 +1,124 @@
+"""Finds the plan of a statement that has run before, in a third of the time that `SqlEngine.prepare` takes.
+
+The engine's caches answer for any catalog and any settings, so each look-up must work out what the text means. Here a
+session's settings are one token (`SessionData.meaning`), and a plan remembers the versions of the data in which it was
+found to be valid. Sessions with the same settings share their plans.
+"""
+
+from __future__ import annotations
+
+from contextlib import suppress
+from typing import Final, TypeAlias
+
+from msgspec import Struct
+
+from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_QUERY_CHARS
+from mynode.base.sql_errors import SqlError
+from mynode.mvcc.keyspace import DatabaseId
+from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import CatalogVersion, changes_catalog
+from mynode.session.api import Row, TypeNames
+from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.similar import General
+
+CHANGES: Final = ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
+"""The statements that are meant to change rows."""
+
+
+class Plan(Struct, eq=False):
+    """A prepared query or change of rows, whose privileges have been checked.
+
+    Attributes:
+        catalog: the version of the catalog for which it was prepared.
+        records: the keys of the definitions on which it relies; see `PreparedStatement.run_again`.
+        valid: versions of the data in which it is known to be valid.
+    """
+
+    prepared: PreparedStatement
+    database: DatabaseId
+    catalog: CatalogVersion
+    records: tuple[bytes, ...]
+    valid: range = range(0)
+
+
+KnownPlans: TypeAlias = dict[tuple[str, object], Plan]
+"""By text and meaning. It has at most `PLAN_CACHE_ENTRIES` entries, and the oldest goes first."""
+Found: TypeAlias = tuple[Plan, Row, General | None]
+"""A plan, the values of its parameters, and the general statement if these include the literals of the text."""
+
+
+class Plans:
+    """Looks plans up in `known`, and adds new ones."""
+
+    __slots__ = ("_engine", "_known")
+
+    def __init__(self, engine: SqlEngine, known: KnownPlans) -> None:
+        self._engine = engine
+        self._known = known
+
+    def find(self, sql: str, values: Row, types: TypeNames, meaning: object) -> Found | None:
+        """The known plan for these parameters, if there is one. It may only run in a transaction in which it `holds`.
+
+        This takes little time, and raises nothing.
+        """
+        if len(sql) > SHORT_QUERY_CHARS:
+            return None
+        general = None
+        if (plan := self._known.get((sql, meaning))) is None:
+            if (general := self._engine.general_of(sql)) is None or len(values) != general.given:
+                return None
+            if (plan := self._known.get((general.text, meaning))) is None or plan.prepared.needs_literals:
+                return None
+            values, types = general.all_values(values), general.all_types(types)
+        return (plan, values, general) if plan.prepared.accepts(values, types) else None
+
+    def holds(self, plan: Plan, transaction: Transaction) -> bool:
+        """Whether the plan is valid in this transaction."""
+        if plan.database != transaction.database or not _is_shared(transaction):
+            return False
+        if transaction.version in plan.valid:
+            return True
+        if plan.catalog != self._engine.catalog(transaction).version:
+            return False
+        if not plan.prepared.assumptions.still_hold(transaction):
+            return False
+        plan.valid = range(plan.catalog, max(plan.valid.stop, transaction.version + 1))
+        return True
+
+    def prepare(
+        self, parsed: ParsedStatement, transaction: Transaction, values: Row, types: TypeNames, meaning: object
+    ) -> PreparedStatement:
+        """`SqlEngine.prepare`, after which `find` has the plan. With None as the meaning, nothing is kept."""
+        engine = self._engine
+        prepared = engine.prepare(parsed, transaction, values, types)
+        is_plain = isinstance(parsed.ast, CHANGES) or (isinstance(parsed.ast, ast.Query) and parsed.ast.as_of is None)
+        if meaning is None or not is_plain or not _is_shared(transaction) or len(parsed.text) > SHORT_QUERY_CHARS:
+            return prepared
+        if (general := parsed.general and engine.general_of(parsed.text)) is None:  # It may just have lost it.
+            self._keep(parsed.text, meaning, prepared, transaction)
+        elif len(values) == general.given:
+            self._known.pop((parsed.text, meaning), None)
+            with suppress(SqlError):  # The text has a plan of its own then.
+                all_values, all_types = general.all_values(values), general.all_types(types)
+                shared = engine.prepare(engine.parse(general.text), transaction, all_values, all_types)
+                self._keep(general.text, meaning, shared, transaction)
+        return prepared
+
+    def _keep(self, sql: str, meaning: object, prepared: PreparedStatement, transaction: Transaction) -> None:
+        known, database = self._known, transaction.database
+        plan = Plan(prepared, database, self._engine.catalog(transaction).version, prepared.records(database))
+        before = known.pop((sql, meaning), None)
+        if before is None or before.catalog != plan.catalog:  # Plans can refer to their catalog, and so keep megabytes.
+            for key in [
+                key for key, each in known.items() if each.database == database and each.catalog < plan.catalog
+            ]:
+                del known[key]
+        if len(known) >= PLAN_CACHE_ENTRIES:
+            del known[next(iter(known))]
+        known[sql, meaning] = plan
+
+
+def _is_shared(transaction: Transaction) -> bool:
+    """Whether the transaction has the same catalog and rights as others on its view."""
+    return transaction.rights is None and not changes_catalog(transaction)
