@@ -3,6 +3,7 @@
 | step | saves |
 |---|---|
 | search each leaf for the bytes of a required value (`relation.leaf_search`) | decoding its records |
+| test the cached columns of a large table on vectors | looking at its rows |
 | test the rows of a statement that locks or changes them | their keys, `mvcc.recheck`, and turns of SKIP LOCKED |
 
 Invariants: the filter above still decides, so it is always right to let a row through. A prefilter raises no error; the
@@ -27,6 +28,7 @@ from mynode.sql.execution.runtime import ContextFunction
 from mynode.sql.physical.demands import FIRST_LOOKUPS
 from mynode.sql.physical.nodes import Prefilter, Scan
 from mynode.values.types import Row
+lazy from mynode.sql.execution.vectors.scan import ColumnScan
 
 
 class RowPrefilter:
@@ -46,6 +48,10 @@ class RowPrefilter:
     def _values(self) -> list[tuple[int, ContextFunction]]:
         return [(ordinal, Compiler().values(values)) for ordinal, values in self._node.values]
 
+    @cached_property
+    def _columns(self) -> ColumnScan | None:
+        return None if self._node.on_vectors is None else ColumnScan(self._node.on_vectors, self._rows)
+
     def searching(self, decoder: Decoder, context: ExecutionContext) -> Decoder:
         """The decoder, which then skips the leaves that lack a required value."""
 
@@ -57,6 +63,12 @@ class RowPrefilter:
 
         sees_all = context.transaction.notes.reads_exactly  # SKIP LOCKED must see the rows that others hold.
         return decoder.searching(search) if self._node.values and not sees_all else decoder
+
+    def by_columns(self, decoder: Decoder, context: ExecutionContext, runs: Iterator[Run]) -> Iterator[Run]:
+        """Takes the place of the runs of a whole table, if there is a test on vectors."""
+        if self._columns is None or context.transaction.notes.reads_exactly:
+            return runs
+        return self._columns.passing_rows(self._scan, decoder, context)
 
     def rows(self, context: ExecutionContext, is_exact: bool, runs: Iterator[Run]) -> Iterator[Run]:
         """The rows that pass the test; one at a time if `is_exact`."""

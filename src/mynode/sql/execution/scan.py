@@ -147,6 +147,9 @@ class TableScan:
             return self._batches(self._fetched(runs, transaction), transaction)
         if self._fetches or (is_exact and not tested):
             return self._of_items(transaction.scan(*limits, reverse=node.reverse), transaction, first)
+        steps = (
+            (partial(tested.by_columns, decoder, context), partial(tested.rows, context, is_exact)) if tested else ()
+        )
         runs = transaction.scan_runs(
             *limits,
             reverse=node.reverse,
@@ -155,7 +158,7 @@ class TableScan:
             decoder=None if self.from_entries else prefilter.searching(decoder, context) if prefilter else decoder,
             all_keys=node.key is not None,
             reads_long=node.reads is not Reads.NOTHING,
-            sift=[partial(tested.rows, context, is_exact)] if tested else [],
+            sift=steps,
         )
         return self._batches(runs, transaction)
 

@@ -20,6 +20,8 @@ from mynode.values.types import BIGINT, DATE
 
 FIRST_LOOKUPS: Final = 7
 """The size of the first batch if each row is costly, as it is when an index leads to it."""
+FEW_IN_LEAF: Final = 16
+"""Taking up to so many rows from a leaf one by one is faster than starting a scan."""
 _ONE_ROW: Final = FirstBatch((Constant(1, BIGINT), None), ROWS_PER_BATCH)
 
 

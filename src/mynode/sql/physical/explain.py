@@ -213,6 +213,11 @@ class Explanation(Frozen):
 
     def _scan(self, node: physical.Scan | physical.VectorScan) -> Shown:
         shown = replace(shown_scan(node), on_vectors=isinstance(node, physical.VectorScan))
+        if isinstance(node, physical.Scan) and node.prefilter and node.prefilter.on_vectors:
+            test = node.prefilter.on_vectors.prefilter
+            shown = replace(
+                shown, details=(*shown.details, *_said("Vector Prefilter", test.condition if test else None))
+            )
         if not self.options.verbose:
             return shown
         names = [column.name for column in node.table_columns]

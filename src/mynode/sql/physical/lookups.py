@@ -13,9 +13,9 @@ from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.physical.demands import FEW_IN_LEAF
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.nodes import BatchedLookups, Compute, RowNode, Scan
-from mynode.sql.physical.scans import FEW_IN_LEAF
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, as_inner, outer_columns_of
 from mynode.sql.plan.parts import is_volatile_plan
 

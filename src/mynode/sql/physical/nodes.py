@@ -94,10 +94,12 @@ class Prefilter(Frozen):
     Attributes:
         values: the ordinals of columns that must contain one of a few values. Leaves without their bytes are skipped.
         before_locks: a condition without effects that is tested before a row is prepared for locking.
+        on_vectors: a scan of the columns of such a condition. Only the rows that pass its prefilter are fetched.
     """
 
     values: tuple[tuple[int, tuple[Expression, ...]], ...]
     before_locks: Expression | None
+    on_vectors: VectorScan | None = None
 
 
 class Scan(TableAccess):

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.relation.leaf_search import MOST_VALUES
@@ -10,8 +10,10 @@ from mynode.sql import plan
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.normalize.condition_order import early_parts
-from mynode.sql.physical.demands import Demand
-from mynode.sql.physical.nodes import FirstBatch, Prefilter, Reads, Scan
+from mynode.sql.physical import vector_forms
+from mynode.sql.physical.demands import FEW_IN_LEAF, Demand
+from mynode.sql.physical.nodes import FirstBatch, Prefilter, Reads, Scan, VectorPrefilter, VectorScan
+from mynode.sql.physical.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -26,8 +28,8 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.types import JSONB, has_rows
 
-FEW_IN_LEAF: Final = 16
-"""Taking up to so many rows from a leaf one by one is faster than starting a scan."""
+_FEW_PASS: Final = 0.35
+"""Without statistics, a range is estimated to keep a third. If many rows do pass, a stretch is still read by rows."""
 _MEMBERS: Final = ("->", "->>", "#>", "#>>")
 
 
@@ -84,11 +86,29 @@ def prefilter(scan: Scan, condition: Expression) -> Prefilter | None:
     if is_volatile(condition) or is_single_row(scan.origin):
         return None
     values = tuple(_required_values(scan, condition)) if scan.reads is Reads.RECORDS else ()
-    before_locks = None
-    if scan.is_locked and not (scan.reads is Reads.FETCHED_RECORDS and scan.is_read_whole):
-        parts = (part for part in conjuncts(condition) if scan.key not in columns_in(part))
-        before_locks = conjunction(tuple(early_parts(parts, is_built_in)))
-    return Prefilter(values, before_locks) if values or before_locks is not None else None
+    if not scan.is_locked or (scan.reads is Reads.FETCHED_RECORDS and scan.is_read_whole):
+        return Prefilter(values, None) if values else None
+    early = tuple(early_parts((part for part in conjuncts(condition) if scan.key not in columns_in(part)), is_built_in))
+    return Prefilter(values, conjunction(early), _on_vectors(scan, early)) if values or early else None
+
+
+def _on_vectors(scan: Scan, conditions: Sequence[Expression]) -> VectorScan | None:
+    """For a statement that changes or locks a few rows of a large table, and reads all of it to find them."""
+    table = scan.origin
+    if not isinstance(table, plan.Scan) or table.table_rows <= vector_forms.LARGE_ROWS:
+        return None
+    if scan.path is not None or scan.search is not None or not scan.is_read_whole:
+        return None
+    light = early_parts(
+        filter(columns_in, conditions), lambda part: object_bytes(table, columns_in(part)) <= BULKY_BYTES
+    )
+    if (condition := conjunction(tuple(light))) is None:
+        return None
+    if estimated_rows(plan.Filter(table, condition)) > _FEW_PASS * table.table_rows:
+        return None
+    tested = frozenset(map(scan.table_columns.index, columns_in(condition)))
+    test = VectorPrefilter(condition, is_bulky=True)
+    return VectorScan(table, scan.table, scan.table_columns, None, scan.access, tested, test)
 
 
 def _required_values(scan: Scan, condition: Expression) -> Iterator[tuple[int, tuple[Expression, ...]]]:

@@ -109,6 +109,7 @@ def test_batched_lookups_count_like_single_ones(database):
 def test_verbose_shows_what_a_scan_decodes(database):
     assert explained(database, "VERBOSE", "UPDATE big SET k = 0 WHERE note = 'n77'")[1:-1] == [
         "->  Seq Scan on big",
+        "Vector Prefilter: (note = 'n77')",
         "Decoded: id, note",
         "Passed Through: price",
         "Prefilter: (note contains 'n77')",

@@ -18,16 +18,18 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import SqlError
+from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.stretches import COLUMN_CACHE, Sized, Stretch, stretches
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.execution.analyze import note
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined, portions
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test, tester
-from mynode.sql.physical.nodes import VectorScan
+from mynode.sql.physical.nodes import Node, VectorScan
 from mynode.sql.plan.expressions import columns_of
 from mynode.values.compare import exact
 
@@ -133,6 +135,44 @@ class ColumnScan:
             else:
                 passed = self._prefiltered(part, prefilter, context, began)
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
+
+    def passing_rows(self, user: Node, decoder: Decoder, context: ExecutionContext) -> Iterator[Run]:
+        """For a scan that locks: at least the rows that pass the prefilter. Nothing enters the read set."""
+        whole = stretches(context.transaction.for_scan(is_locked=True).unrecorded(), *self._whole)
+        began = COLUMN_CACHE.now()
+
+        def runs() -> Iterator[Run]:
+            for stretch in whole:
+                pause_if_due()
+                reader, limits = stretch.reader, (stretch.low, stretch.high)
+                if (keys := self._passing_keys(stretch, user, context, began)) is None:
+                    yield from reader.scan_runs(*limits, first=_RUN, longest=_RUN, decoder=decoder)
+                while keys:
+                    found = reader.get_rows(keys[:_RUN], decoder)
+                    yield keys[: len(found)], found
+                    del keys[: len(found)]
+
+        return runs()
+
+    def _passing_keys(self, stretch: Stretch, user: Node, context: ExecutionContext, began: int) -> list[bytes] | None:
+        """None if the stretch is better read by rows: the transaction has written in it, or many rows pass."""
+        if (prefilter := self._prefilter) is None or not stretch.twigs:
+            return None
+        try:
+            if (cached := self._by_cache(stretch, prefilter, context)) is not None:
+                keys = [key for part in portions(np.flatnonzero(cached[1])) for key in cached[0].at(part)]
+                count = len(cached[1])
+            else:
+                keys, count = [], 0
+                for own, _, mask in self._by_records(stretch, prefilter, context, began):
+                    keys += compress(own, mask)
+                    count += len(own)
+        except SqlError:  # The filter raises it again, if the statement gets as far as that row.
+            return None
+        if len(keys) > _SCATTERED * count:
+            return None
+        note(user, "Rows Removed by Filter", count - len(keys), context)
+        return keys
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
