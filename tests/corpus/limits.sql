@@ -166,7 +166,7 @@ SELECT c.id, o.id FROM orders o JOIN customers c ON c.id = o.customer_id WHERE o
 -- of a join with a given key
 SELECT m.id, r.name FROM messages m JOIN regions r ON r.id = m.room WHERE r.id = 1 ORDER BY at DESC LIMIT 3;
 -- answer: 3 rows, ec057ea6
--- budget: 6000
+-- budget: 400
 
 -- of three tables
 SELECT o.id, i.line, p.name FROM products p JOIN items i ON i.product_id = p.id JOIN orders o ON o.id = i.order_id

@@ -163,7 +163,7 @@ def kinds_of(plan):
 @pytest.mark.parametrize("is_partitioned", [False, True])
 @pytest.mark.parametrize("group", range(40 if IS_SOAK else 1))
 def test_the_rows_are_those_of_a_table_without_indexes(group, is_partitioned, monkeypatch):
-    monkeypatch.setattr("mynode.sql.optimizer.key_grids.RUN", 0)  # Even small partitions merge their ranges.
+    monkeypatch.setattr("mynode.sql.optimizer.paths.costs.RUN", 0)  # Even small partitions merge their ranges.
     used = Counter()
     for seed in range(group * 8, group * 8 + (8 if IS_SOAK else 3)):
         twins = Twins(seed, is_partitioned=is_partitioned)

@@ -1,4 +1,4 @@
-"""The golden scripts of SQL, `scripts/sql/*.txt`, and those of the optimizer's rules, `scripts/optimizer/*.txt`.
+"""The golden scripts of SQL, of the optimizer's rules and of its search: `scripts/sql`, `optimizer` and `paths`.
 
 After a wanted change run pytest with `--rewrite`.
 """
@@ -13,15 +13,17 @@ import pytest
 
 from mynode.base.sql_errors import SqlError
 from mynode.sql.optimizer.optimizer import ALL_RULES
+from mynode.sql.optimizer.paths.search import choose_paths
 from mynode.sql.optimizer.rewriting import Rule
 from tests.support.examples import IS_SOAK
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_script import printed, run_rule_script, run_sql_script, statements_of
 
-SCRIPTS = sorted((Path(__file__).parent / "sql").glob("*.txt"))
+SCRIPTS = sorted(path for folder in ("sql", "paths") for path in (Path(__file__).parent / folder).glob("*.txt"))
 
 
 RULE_SCRIPTS = Path(__file__).parent / "optimizer"
+SCRIPTED_RULES = [rule for rule in ALL_RULES if rule is not choose_paths]
 
 
 def check(path: Path, actual: str, rewrite: bool) -> None:
@@ -36,7 +38,7 @@ def test_script_prints_what_it_says(path: Path, rewrite: bool) -> None:
     check(path, run_sql_script(path.read_text()), rewrite)
 
 
-@pytest.mark.parametrize("rule", ALL_RULES, ids=lambda rule: rule.__name__)
+@pytest.mark.parametrize("rule", SCRIPTED_RULES, ids=lambda rule: rule.__name__)
 def test_a_rule_does_what_its_script_says(rule: Rule, rewrite: bool) -> None:
     path = RULE_SCRIPTS / f"{rule.__name__}.txt"
     check(path, run_rule_script(path.read_text(), rule), rewrite)
@@ -45,7 +47,7 @@ def test_a_rule_does_what_its_script_says(rule: Rule, rewrite: bool) -> None:
 
 def test_there_are_scripts() -> None:
     assert len(SCRIPTS) >= 10
-    assert {path.stem for path in RULE_SCRIPTS.iterdir()} == {rule.__name__ for rule in ALL_RULES}
+    assert {path.stem for path in RULE_SCRIPTS.iterdir()} == {rule.__name__ for rule in SCRIPTED_RULES}
 
 
 @pytest.mark.parametrize(

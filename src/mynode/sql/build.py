@@ -11,21 +11,18 @@ from mynode.relation.rows import TableRows
 from mynode.sql import plan
 from mynode.sql.ddl import build as ddl
 from mynode.sql.ddl.schema_changes import create_table_as, when_settled
-from mynode.sql.execution import analyze, copied, hedging, operators
+from mynode.sql.execution import analyze, copied, operators
 from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, ExecutionContext, Export, letting_go, typed_if_deep
 from mynode.sql.execution.key_ranges import ranges_of, rows_in
 from mynode.sql.execution.output import long_ordinals, select
-from mynode.sql.optimizer.costs import estimates_of
-from mynode.sql.optimizer.rewriting import tops_of
+from mynode.sql.optimizer.paths.costs import estimates_of
 from mynode.sql.physical import statements, vector_forms
 from mynode.sql.physical.demands import ALL_ROWS
 from mynode.sql.physical.explain import Explained, Explanation
 from mynode.sql.physical.lower_statements import StatementLowering
 from mynode.sql.physical.scans import lowered_scan
-from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.parts import nodes, volatile_sources
 from mynode.values.types import Row
 lazy from mynode.sql.execution.vectors.export import exported
 
@@ -50,18 +47,6 @@ class StatementBuilder:
     def uses_routines(self) -> bool:
         """After `statement`: whether the plan calls the user's functions or fires triggers."""
         return self._lowering.uses_routines
-
-    def hedged(self, node: plan.Plan, knowledge: Knowledge, careful: Callable[[Knowledge], Execute]) -> Execute:
-        """Like `statement`, with a second plan if the first makes a bet (`optimizer.bets`) that it can give up."""
-        if not (knowledge.is_used and knowledge.can_restart) or isinstance(node, plan.Explain):
-            return self.statement(node)
-        top = tops_of(node)[0]
-        has_bets = any(isinstance(part, (plan.Scan, plan.LookupJoin)) and part.stake for part in nodes(top))
-        # A page calls a volatile function in FROM for few rows, as in PostgreSQL. But no call may be repeated.
-        if not has_bets or self._lowering.calls_writers or volatile_sources(top):
-            return self.statement(node)
-        self._lowering.bets = top, knowledge
-        return hedging.hedged(self.statement(node), node, knowledge, careful)
 
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""

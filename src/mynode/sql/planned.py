@@ -44,7 +44,6 @@ from mynode.sql.functions import row_versions
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
-from mynode.sql.optimizer.bets import can_restart
 from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
 from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
@@ -170,8 +169,6 @@ def plan_statement(
         if parameters.count and without_rule is not pull_up_projections:
             bound = change_top(bound, pull_up_projections)  # The variants must see the parameters in the conditions.
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
-        calls_writers = any(routine.volatility == "v" and routine.id not in gone for routine, _ in calls)
-        knowledge.can_restart = bool(knowledge.statistics) and can_restart(bound, calls_writers=calls_writers)
         node = _optimized(bound, tables, knowledge, without_rule)
         text = " ".join((parsed.text, *(routine.code for routine in inlined)))  # for a quick look at its words
         new_builder = partial(
@@ -182,7 +179,7 @@ def plan_statement(
         )
         builder = new_builder()
         variant = partial(_variant, without_rule, new_builder, tables, session_context())
-        execute = builder.hedged(node, knowledge, partial(variant, bound))
+        execute = builder.statement(node)
         has_arrays = bool(parameters.count) and "any" in text.lower()
         execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
         has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
@@ -373,9 +370,7 @@ def _variant(
     token = CALLED.set([])
     try:
         with in_session(session):
-            node = _optimized(bound, tables, knowledge, without_rule)
-            again = partial(_variant, without_rule, new_builder, tables, session, bound)
-            return new_builder().hedged(node, knowledge, again)
+            return new_builder().statement(_optimized(bound, tables, knowledge, without_rule))
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     finally:

@@ -38,8 +38,8 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, tested_match
 from mynode.sql.execution.operators import checked_counts
 from mynode.sql.functions.series import returning
-from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
+from mynode.sql.optimizer.paths.costs import can_batch
 from mynode.sql.optimizer.rewriting import change_expressions, column_for, new_column, with_first_input
 from mynode.sql.plan.expressions import (
     ColumnValue,
@@ -156,7 +156,7 @@ def _suits(node: plan.QueryNode) -> bool:
     if not all(map(is_built_in, expressions(node))):
         return False
     match node:
-        case plan.Scan(access=plan.KeyPoints() | plan.KeyRange(), key=None, stake=None, partitions=None):
+        case plan.Scan(access=plan.KeyPoints() | plan.KeyRange(), key=None, partitions=None):
             return not has_statistics(node) or estimated_rows(node) <= _MOST_ROWS
         case plan.FunctionRows():
             return not any(function.routine for function in node.functions)
@@ -168,7 +168,7 @@ def _suits(node: plan.QueryNode) -> bool:
             return not outer_columns_of(filter(None, node.first or ()))
         case plan.Aggregation(more_keys=()):
             return not any(call.aggregate.takes_context for call in node.aggregates)
-        case plan.Filter(kept=False) | plan.Project() | plan.LookupJoin(stake=None):
+        case plan.Filter(kept=False) | plan.Project() | plan.LookupJoin():
             return True
     return isinstance(node, (plan.ValueRows, plan.Distinct, plan.FirstOfEach))
 

@@ -17,13 +17,13 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution import (
+    adaptive,
     analyze,
     batched_subqueries,
     copied,
     digests,
     function_rows,
     grouping,
-    hedging,
     index_expressions,
     kept_filter,
     laterals,
@@ -52,7 +52,6 @@ from mynode.sql.execution.joins import (
     tested_match,
 )
 from mynode.sql.execution.sort import sort_passes, sorted_rows
-from mynode.sql.optimizer.bets import knowledge_in
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.nodes import RowNode
@@ -178,10 +177,11 @@ class QueryBuilder:
             case physical.Materialize():
                 return with_queries.shared(built[node.input], node.key, None)
             case physical.Append():
-                return node.partitions.operator(
+                appended = node.partitions.operator(
                     lambda own, table: self.for_partition(table).query(node.plan_of(own)),
                     scan.first_rows(node.first_batch),
                 )
+                return adaptive.counted(appended, node.budget)
             case physical.FunctionScan():
                 calls = [
                     (each, Compiler().values(own)) for each, own in zip(node.functions, node.arguments, strict=True)
@@ -206,8 +206,8 @@ class QueryBuilder:
                 return lambda context: source(context.before_statement())
             case physical.AmongChanges():
                 return with_changes.as_before(built[node.input], node.key_ordinal)
-            case physical.BeforeWrites():
-                return hedging.before_writes(built[node.input], node.knowledge, has_bets=node.has_bets)
+            case physical.Adaptive():
+                return adaptive.adaptive(node, built[node.input], _on_first_run(lambda: self.query(node.fallback())))
             case physical.ToRows() | physical.VectorSort():
                 return _on_first_run(lambda: vectors.as_rows(node, self))
         assert_never(node)
@@ -217,9 +217,6 @@ class QueryBuilder:
         by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)
         logical = node.origin
         assert isinstance(logical, plan.LookupJoin)
-        if logical.stake is not None:
-            stake = hedging.Stake(logical.stake, knowledge_in(logical))
-            left = stake.counted(left, is_read_whole=node.is_read_whole)
         if node.lateral is None:
             by_rows = lookups.batched(node, self.tables, by_rows, measures=self.measures)
         else:

@@ -28,7 +28,7 @@ from mynode.relation.paths import AccessPath, KeyLimits, check_deleted
 from mynode.relation.records import record_decoder, scan_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.execution import hedging
+from mynode.sql.execution import adaptive
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.sql.execution.key_ranges import grid_of, key_encoder, prefixes_of, ranges_of
@@ -70,13 +70,10 @@ def first_rows(batch: FirstBatch | None) -> FirstRows:
 
 def scanned(node: Scan, rows: TableRows) -> Batches:
     """The operator of the scan."""
-    logical, scan = node.origin, TableScan(node, rows)
-    if isinstance(logical, plan.Scan) and logical.stake is not None:
-        stake = hedging.Stake(logical.stake, logical.knowledge)
-        if scan.prefilter and scan.prefilter.test and node.reads is Reads.FETCHED_RECORDS:
-            scan.prefilter.test = stake.counting(scan.prefilter.test, logical.table_rows)
-        return stake.counted(scan.operator())
-    return scan.operator()
+    scan, budget, logical = TableScan(node, rows), node.budget, node.origin
+    if budget and isinstance(logical, plan.Scan) and logical.fetches and scan.prefilter and scan.prefilter.test:
+        scan.prefilter.test = adaptive.counting(scan.prefilter.test, budget, logical.table_rows)
+    return adaptive.counted(scan.operator(), budget)
 
 
 class TableScan:

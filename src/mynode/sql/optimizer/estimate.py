@@ -29,6 +29,7 @@ from mynode.sql.optimizer.selectivity import (
     FILTERED,
     RANGE,
     KnownColumn,
+    are_known_at_start,
     known,
     known_column,
     known_key,
@@ -48,8 +49,9 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import address_of, below_filter, table_scans, tested_columns
+from mynode.sql.plan.parts import address_of, below_filter, tested_columns
 from mynode.values.types import BOOLEAN
+lazy from mynode.sql.inverted import api as inverted
 
 PAGE_ROWS: Final = 100
 """The guess for a LIMIT or OFFSET that is known only at run time."""
@@ -69,6 +71,8 @@ _EQUAL: Final = 0.02
 """The share of rows with the same value in one column of an index."""
 _SEARCHED: Final = 0.002
 """The share of rows that a search of an inverted index leaves."""
+_FEW_ENTRIES: Final = 32
+"""Searches that read fewer entries share one plan."""
 _MATCHED: Final = 0.5
 """The share of rows that pass an EXISTS, or a NOT EXISTS."""
 _UNMATCHED: Final = 0.1
@@ -125,22 +129,17 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return node.rows
         case plan.Join():
             return _joined(node)
+        case plan.Adaptive():
+            return estimated_rows(node.left)
         case plan.SetOperation():
             return estimated_rows(node.left) + estimated_rows(node.right)
         case plan.Recursion():
-            return _first_round(node) + _TURNS * estimated_rows(node.right)
+            return estimated_rows(node.left) + _TURNS * estimated_rows(node.right)
         case plan.LookupJoin() if node.kind in plan.ONE_SIDED:
             return estimated_rows(node.left) * _MATCHED
         case plan.LookupJoin():
             return estimated_rows(node.left) * max(1, estimated_rows(node.right))
     assert_never(node)
-
-
-def _first_round(node: plan.Recursion) -> float:
-    """Its rows count only with statistics, and not below a LIMIT, where the joins above should keep their look-ups."""
-    scans = table_scans(node.left)
-    is_known = (each.knowledge and node.last.id in each.knowledge.read_whole and has_statistics(each) for each in scans)
-    return estimated_rows(node.left) if all(is_known) else 0
 
 
 def rows_with_value(column: PlanColumn) -> float:
@@ -180,7 +179,7 @@ def finds_single_rows(scan: plan.Scan) -> bool:
 def _scanned(scan: plan.Scan) -> float:
     rows = table_rows(scan)
     if scan.search is not None and scan.path is None:
-        return max(1, scan.table_rows * _SEARCHED)
+        return max(1, rows * _share_of_search(scan, scan.search))
     partial = next((computed.conditions for computed in scan.computed if computed.path == scan.path), ())
     match scan.access:
         case plan.FullScan():
@@ -202,6 +201,17 @@ def _scanned(scan: plan.Scan) -> float:
     if partial and has_statistics(scan):
         share *= passing_share(partial, scan)
     return max(1, rows * min(1, share))
+
+
+def _share_of_search(scan: plan.Scan, search: plan.IndexSearch) -> float:
+    """The entries that it reads. A word can be in one row or in all, so each execution asks the index."""
+    knowledge, rows = scan.knowledge, scan.table_rows
+    if knowledge is None or not has_statistics(scan) or rows <= _FEW_ENTRIES:
+        return _SEARCHED
+    if scan.table.partitioning is not None or not are_known_at_start(search.values):
+        return _SEARCHED
+    knowledge.asked[test := inverted.search_test(scan.table, search, rows, _FEW_ENTRIES / rows, is_work=True)] = None
+    return knowledge.assumed.get(test, _SEARCHED)
 
 
 def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
@@ -327,9 +337,11 @@ def tied_rows(keys: Sequence[Expression], source: plan.QueryNode) -> float:
     rows, tested = estimated_rows(source), tested_columns(source)
     ties = [rows]
     for scan, ordinal in filter(None, (origin(key, (source,)) for key in keys)):
-        if (column := known_column(scan, ordinal)) is not None:
-            among = max(rows, scan.table_rows) if scan.table_columns[ordinal] in tested else rows
-            ties.append(among * column.statistics.greatest_share)
+        column = known_column(scan, ordinal)
+        among = max(rows, scan.table_rows) if scan.table_columns[ordinal] in tested else rows
+        ties.append(
+            among * (1 / values_in_table(scan, ordinal) if column is None else column.statistics.greatest_share)
+        )
     return min(ties)
 
 
@@ -358,8 +370,10 @@ def _one_sided_share(node: plan.Join) -> float:
         for value, other in (pair, pair[::-1])
         if known(value, (node.left,))
     ]
-    if not shares:
-        return _MATCHED
+    if not shares:  # Few rows on the right side have few partners.
+        values = (value for pair in pairs for value in pair if origin(value, (node.left,)))
+        most = min((right_rows / different_values(value, node.left) for value in values), default=1)
+        return min(most, _MATCHED) if node.kind is plan.JoinKind.SEMI else _MATCHED
     matched = min(shares) * (_MATCHED if rest else 1)
     return matched if node.kind is plan.JoinKind.SEMI else max(1 - matched, _UNMATCHED)
 
@@ -462,6 +476,8 @@ def _different_in_column(column: PlanColumn, waiting: list[plan.QueryNode]) -> f
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right)
+            case plan.Adaptive():
+                waiting.append(node.left)
     return _FEWEST_VALUES
 
 

@@ -23,8 +23,8 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.records import ROW
-from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import finds_single_rows
+from mynode.sql.optimizer.paths.costs import can_batch
 from mynode.sql.optimizer.rewriting import change_expressions, new_column
 from mynode.sql.plan.expressions import (
     Call,
@@ -48,10 +48,10 @@ _CHEAP: Final = frozenset(
 
 def flatten_laterals(node: plan.QueryNode) -> plan.QueryNode:
     match node:
-        case plan.LookupJoin(plan.JoinKind.INNER, left, right, stake=None):
+        case plan.LookupJoin(plan.JoinKind.INNER, left, right):
             if _can_be_split(right, frozenset(left.columns)) and _may_move(left, right):
                 return _beside(left, right)
-        case plan.LookupJoin(plan.JoinKind.LEFT, left, right, stake=None):
+        case plan.LookupJoin(plan.JoinKind.LEFT, left, right):
             if _has_one_row(right) and _may_move(left, right):
                 return _beside(left, right)
             if isinstance(right, (plan.Project, plan.Limit)) and (key := _key_of(right)) and _may_move(left, right):
@@ -104,7 +104,7 @@ def _can_be_split(node: plan.QueryNode, outer: Set[PlanColumn]) -> bool:
     while isinstance(node, (plan.Project, plan.Filter)):
         node = node.input
     if isinstance(node, plan.LookupJoin):
-        return node.stake is None and not outer_columns(node.left).isdisjoint(outer)
+        return not outer_columns(node.left).isdisjoint(outer)
     return _has_one_row(node)
 
 

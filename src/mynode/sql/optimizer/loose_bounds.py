@@ -1,4 +1,4 @@
-"""Comparisons that follow from conditions of other forms, so that `use_index` can serve these. The conditions stay.
+"""Comparisons that follow from conditions of other forms, so that an index can serve these. The conditions stay.
 
 | condition | implies |
 |---|---|

@@ -10,16 +10,14 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from functools import wraps
-from typing import Final, TypeAlias
+from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 
-Estimator: TypeAlias = Callable[[plan.QueryNode], float]
-
 _MOST_KNOWN: Final = 8_192
 """Most nodes belong to alternatives that were rejected long ago."""
-_KNOWN: Final[ContextVar[dict[tuple[Estimator, int], tuple[float, plan.QueryNode]]]] = ContextVar("estimates")
+_KNOWN: Final[ContextVar[dict[tuple[object, int], tuple[Any, plan.QueryNode]]]] = ContextVar("estimates")
 """It keeps the nodes alive, so that no others get their ids."""
 
 
@@ -33,11 +31,11 @@ def memo() -> Iterator[None]:
         _KNOWN.reset(token)
 
 
-def memoized(estimate: Estimator) -> Estimator:
+def memoized[N: plan.QueryNode, T](estimate: Callable[[N], T]) -> Callable[[N], T]:
     """Outside a `memo` block, each outermost call has one of its own."""
 
     @wraps(estimate)
-    def recalled(node: plan.QueryNode) -> float:
+    def recalled(node: N) -> T:
         if (known := _KNOWN.get(None)) is None:
             with memo():
                 return estimate(node)
@@ -46,6 +44,7 @@ def memoized(estimate: Estimator) -> Estimator:
             if len(known) >= _MOST_KNOWN:
                 known.clear()
             found = known[key] = estimate(node), node
-        return found[0]
+        value: T = found[0]
+        return value
 
     return recalled

@@ -10,13 +10,10 @@ from dataclasses import replace
 from typing import Final
 
 from mynode.base.pausing import with_pauses
-from mynode.relation.paths import access_paths
 from mynode.sql import plan
-from mynode.sql.optimizer import fetch_late
-from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.normalize.prune_columns import Wanted, picked, pruned
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn
-from mynode.sql.plan.parts import below_filter, nodes_read_whole, outer_columns
+from mynode.sql.plan.parts import nodes_read_whole, outer_columns
 from mynode.values.types import SHORT_TYPES
 
 _FEW_ROWS: Final = 1_000
@@ -49,13 +46,9 @@ def _own_way(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode | None:
         case plan.Scan():
             key = None if node.table.partitioning is not None and node.key not in wanted else node.key  # for `tableoid`
             unused = _unused(node.table_columns, wanted)
-            return _covered(
-                replace(node, key=key, unused=unused, bare=key is None and len(unused) == len(node.table_columns))
-            )
+            return replace(node, key=key, unused=unused, bare=key is None and len(unused) == len(node.table_columns))
         case plan.CatalogRows():
             return replace(node, unused=_unused(node.columns, wanted))
-        case plan.Limit() if (late := _fetched_late(node, wanted)) is not None:
-            return late
         case plan.Filter(input=plan.Apply() as apply, kept=False) if _can_wait(apply, wanted):
             rows = pruned(node, wanted, _descend)
             kept = tuple(column for column in rows.columns if column in wanted)
@@ -99,21 +92,6 @@ def _passing_errors(node: plan.Project) -> plan.Project:
     return replace(node, values=tuple(passed))
 
 
-def _covered(scan: plan.Scan) -> plan.Scan:
-    """The scan by another index that has the same rows in its range, if that makes it index-only."""
-    match scan.access:
-        case plan.KeyPoints((key, *_)) if not finds_single_rows(scan):
-            width = len(key)
-        case plan.KeyRange(prefix):
-            width = len(prefix) + 1
-        case _:
-            return scan
-    if scan.is_ordered or not scan.fetches or scan.path not in (paths := access_paths(scan.table)):
-        return scan
-    alike = (path for path in paths if path.columns[:width] == scan.path.columns[:width])
-    return next((other for path in alike if (other := replace(scan, path=path)).is_index_only), scan)
-
-
 def _can_wait(node: plan.QueryNode, wanted: Wanted) -> bool:
     """Whether a filter's sub-query need run only for some rows. It does so if a projection then drops its column."""
     if any(column.deferred and column in wanted for column in node.columns):  # Passing one on would compute it.
@@ -123,17 +101,3 @@ def _can_wait(node: plan.QueryNode, wanted: Wanted) -> bool:
             return True
         node = node.input
     return False
-
-
-def _fetched_late(node: plan.Limit, wanted: Wanted) -> plan.QueryNode | None:
-    sort = node.input if isinstance(node.input, plan.Sort) and node.input.first else None
-    scan = node.input if sort is None else below_filter(sort.input)
-    if not isinstance(scan, plan.Scan) or scan.table_rows <= plan.UNKNOWN_ROWS:
-        return None
-    if sort is not None:
-        joined = fetch_late.fetch_late(node, sort, scan, wanted)
-    else:
-        joined = fetch_late.skip_entries(node, scan, wanted) if node.limit and node.offset and scan.fetches else None
-    return joined and pruned(
-        plan.Project(joined, tuple(map(ColumnValue, node.columns)), node.columns), wanted, _descend
-    )

@@ -21,10 +21,11 @@ from mynode.sql.optimizer.narrow_rows import narrow_rows
 from mynode.sql.optimizer.normalize.barriers import with_guards
 from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import RULES, normalize
+from mynode.sql.optimizer.paths.search import choose_paths
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_query
 from mynode.sql.plan.knowledge import Knowledge
 
-ALL_RULES: Final = (*RULES, *node_rules.UNNEST, *node_rules.PATHS, keep_results)
+ALL_RULES: Final = (*RULES, *node_rules.UNNEST, choose_paths, *node_rules.AFTER_PATHS, keep_results)
 """Tests leave out each of them in turn."""
 
 
@@ -41,15 +42,13 @@ def optimize(statement: plan.Plan, knowledge: Knowledge, without: Rule | None = 
 
     def with_paths(query: plan.QueryNode) -> plan.QueryNode:
         query = node_rules.unnest(query, without)
-        query = node_rules.choose_paths(query, knowledge, without)
+        query = query if without is choose_paths else choose_paths(query)
+        query = rewrite_query(query, *(rule for rule in node_rules.AFTER_PATHS if rule is not without))
         return rewrite_query(query, *([] if without is keep_results else [keep_results]), with_guards)
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
         top = with_queries.in_parts(top, normalized, with_paths)
-        return node_rules.after_paths(top if without is prune_columns else narrow_rows(top), knowledge)
+        return top if without is prune_columns else narrow_rows(top)
 
-    can_restart = knowledge.can_restart
     with memo():
-        statement = change_top(statement, optimized)
-    knowledge.can_restart = can_restart
-    return statement
+        return change_top(statement, optimized)

@@ -221,7 +221,7 @@ def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
             return node if changed is node.input else structs.replace(node, input=changed)  # the quicker `replace`
         case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
             return node
-        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
+        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion() | plan.Adaptive():
             left, right = change(node.left), change(node.right)
             return node if left is node.left and right is node.right else replace(node, left=left, right=right)
         case plan.Apply():
@@ -293,6 +293,8 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
         case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
             return node
         case plan.SetOperation() | plan.Recursion() | plan.Barrier() | plan.With() | plan.WithScan():
+            return node
+        case plan.Adaptive():
             return node
     assert_never(node)
 

@@ -101,6 +101,10 @@ def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Sca
                 waiting.append(node.input)
             case plan.Join() | plan.LookupJoin():
                 waiting += (node.left, node.right) if node.kind is plan.JoinKind.INNER else (node.left,)
+            case plan.SetOperation() if column in node.columns:  # The first branch stands for all.
+                return origin(ColumnValue(node.left.columns[node.columns.index(column)]), (node.left,))
+            case plan.Adaptive():
+                waiting.append(node.left)
     return None
 
 

@@ -31,8 +31,8 @@ from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import FirstRows, usual_first_rows
 from mynode.sql.optimizer.optimizer import optimize
+from mynode.sql.optimizer.paths.orders import first_in_order, never_null
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
-from mynode.sql.optimizer.sort_by_index import first_in_order, never_null
 from mynode.sql.optimizer.usable_paths import computed_paths, keys_of, note_computed_paths
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning

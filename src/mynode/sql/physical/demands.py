@@ -51,6 +51,8 @@ def demands_below(node: plan.QueryNode, demand: Demand) -> Iterable[tuple[plan.Q
     """The inputs of the node, each with what the node asks of it."""
     if not (below := inputs(node)):
         return ()
+    if isinstance(node, plan.Adaptive):  # Its right side is lowered only when it is needed.
+        return ((node.left, demand),)
     first, second = (ALL_ROWS if is_whole else SOME_ROWS for is_whole in are_read_whole(node, demand.is_whole))
     match node:
         case plan.Filter(kept=True):

@@ -163,6 +163,10 @@ class Explanation(Frozen):
             case physical.SetOperation() | physical.VectorSetOperation():
                 sides = tuple(map(self._node, _sides(node)))
                 return Shown(node.operator.value, (), sides, on_vectors=isinstance(node, physical.VectorSetOperation))
+            case physical.Adaptive(budget=budget):
+                spent = f"{budget} runs" if isinstance(budget, int) else f"{budget.rows} rows"
+                shown = self._over(node, "Adaptive", (f"Budget: {spent}",))
+                return replace(shown, inputs=(*shown.inputs, self._node(node.fallback())))
             case physical.Recursion():
                 return self._over(node, "Recursive Union")
             case physical.Materialize():
@@ -184,7 +188,7 @@ class Explanation(Frozen):
                 return self._node(node.input)
             case physical.OneByOne():
                 return self._if_verbose(node, "One by One")
-            case physical.Gather() | physical.Numbered() | physical.BeforeWrites():
+            case physical.Gather() | physical.Numbered():
                 return self._if_verbose(node, "Spool")
             case physical.ToRows():
                 return self._over(node, "To Rows")

@@ -11,8 +11,8 @@ from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath, access_paths
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.optimizer.costs import can_batch
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
+from mynode.sql.optimizer.paths.costs import can_batch
 from mynode.sql.physical.demands import FEW_IN_LEAF
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.nodes import BatchedLookups, Compute, RowNode, Scan
@@ -88,7 +88,7 @@ def batched_lookups(join: plan.LookupJoin, right: RowNode, *, is_read_whole: boo
     is_unique = path.is_unique and len(lookup.keys) == len(path.columns)
     most = FEW_IN_LEAF if path.is_primary or logical.bare else _MOST_PARTNERS
     if (
-        logical.stake is not None
+        scan.budget is not None
         or not can_batch(logical)
         or (has_statistics(logical) and estimated_rows(logical) > most)
     ):

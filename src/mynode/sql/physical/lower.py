@@ -17,8 +17,9 @@ from typing import Final, assert_never
 from msgspec.structs import replace
 
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import left_goes_first
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.paths.costs import left_goes_first
+from mynode.sql.optimizer.paths.fallbacks import counted_scans
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import ALL_ROWS, FIRST_LOOKUPS, SOME_ROWS, Demand, demands_below
@@ -79,6 +80,8 @@ class Lowering:
         self.uses_routines, self.calls_writers = uses_routines, calls_writers
         self.is_interleaved = self.keeps_rows = self.is_deep = False
         self.copied: plan.ValueRows | None = None
+        self._budgets: dict[int, physical.RowBudget] = {}
+        """For a `plan.Adaptive` and the scans that count against its budget, by `id()`."""
         self._lazy: dict[int, bool] = {}
 
     def query(self, top: plan.QueryNode, demand: Demand = ALL_ROWS) -> RowNode:
@@ -91,6 +94,9 @@ class Lowering:
                 lowered[at] = lowered_part(node, self._below_vectors)
             else:
                 waiting += demands_below(node, own)
+                if isinstance(node, plan.Adaptive) and not node.counts_runs:
+                    counting = map(id, (node, *counted_scans(node.left)))
+                    self._budgets.update(dict.fromkeys(counting, physical.RowBudget(node.budget)))
                 self._lazy.update(lazy_below(node) if isinstance(node, plan.Project) else ())
             ends.append(len(waiting))
         self.is_deep |= len(waiting) > _MANY_OPERATORS
@@ -166,6 +172,9 @@ class Lowering:
                 return physical.SetOperation(node, below[0], below[1], node.operator, node.order)
             case plan.Recursion():
                 return physical.Recursion(node, below[0], below[1], node.last, node.distinct)
+            case plan.Adaptive():
+                fallback = cache(partial(self.query, node.right, demand))
+                return physical.Adaptive(node, below[0], fallback, self._budgets.pop(id(node), node.budget))
             case plan.Apply():
                 return self._apply(node, demand, below[0], below[1])
             case plan.InitPlan():
@@ -188,12 +197,14 @@ class Lowering:
         assert_never(node)
 
     def _scan(self, node: plan.Scan, demand: Demand) -> RowNode:
+        budget = self._budgets.pop(id(node), None)
         if node.partitions is None:
-            return lowered_scan(node, demand)
+            scan = lowered_scan(node, demand)
+            return replace(scan, budget=budget) if budget and isinstance(scan, physical.Scan) else scan
         first = first_batch(node, demand)
         own = Demand(demand.is_whole, first and replace(first, most=FIRST_LOOKUPS))  # The others may have most rows.
         plan_of = by_identity(lambda each: Lowering().query(each, own))
-        return physical.Append(node, node.table, node.partitions, plan_of, node.is_ordered, first)
+        return physical.Append(node, node.table, node.partitions, plan_of, node.is_ordered, first, budget)
 
     def _paced(self, node: plan.Filter | plan.Project, demand: Demand, source: RowNode) -> RowNode:
         """The input, one row at a time if its functions must not see rows early: `WHERE pg_try_advisory_lock(id)`."""
@@ -225,7 +236,6 @@ class Lowering:
             batched=_nothing if self.calls_writers else batched,
             hashed=hashed if demand.is_whole and not self.uses_routines else _nothing,
             lateral=(None if self.calls_writers else self._later,) if is_lateral else None,
-            is_read_whole=demand.is_whole,
         )
 
     def _later(self, node: plan.QueryNode) -> RowNode:

@@ -25,7 +25,6 @@ from mynode.sql.physical.statements import (
     Writing,
 )
 from mynode.sql.plan.expressions import PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.parts import is_volatile_plan, only_inserts, outer_columns
 
 
@@ -36,8 +35,6 @@ class StatementLowering(Lowering):
         super().__init__(uses_routines=uses_routines, calls_writers=calls_writers)
         self._tables = tables
         self._among_changes = False
-        self.bets: tuple[plan.QueryNode, Knowledge] | None = None
-        """The part of the statement that can lose a bet, and the knowledge of its plan."""
 
     def statement(self, node: plan.DataPlan) -> DataStatement:
         """The physical plan of a query or a change."""
@@ -107,7 +104,7 @@ class StatementLowering(Lowering):
 
     def _shows_turns(self, node: plan.ChangePlan) -> bool:
         """Whether RETURNING can tell, as `currval` can, if a row is computed before the one before it is written."""
-        if node.returning is None or self._among_changes or self.bets:
+        if node.returning is None or self._among_changes:
             return False
         values = node.returning.values
         return any(map(is_volatile, values.values)) if values.query is None else is_volatile_plan(values.query)
@@ -123,11 +120,9 @@ class StatementLowering(Lowering):
 
     def _found(self, node: plan.QueryNode, demand: Demand, key_ordinal: int | None = None) -> RowNode:
         """The rows that a statement changes."""
-        if self._among_changes or self.bets:
+        if self._among_changes:
             rows = self.query(node, demand)
-            if self.bets:
-                rows = physical.BeforeWrites(node, rows, self.bets[1], has_bets=node is self.bets[0])
-            return physical.AmongChanges(node, rows, key_ordinal) if self._among_changes else rows
+            return physical.AmongChanges(node, rows, key_ordinal)
         if (single := self.at_once(node)) is not None:
             at_once = physical.AtOnce(node, single)
             return physical.BeforeStatement(node, at_once) if self.is_interleaved else at_once

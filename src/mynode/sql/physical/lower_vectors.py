@@ -11,8 +11,8 @@ from typing import Final
 
 from mynode.base.invariant import unreachable
 from mynode.sql import plan
-from mynode.sql.optimizer.costs import left_goes_first
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
+from mynode.sql.optimizer.paths.costs import left_goes_first
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import ALL_ROWS

@@ -20,7 +20,6 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import AggregateCall, Expression, PlanColumn, SortKey, WindowCall
-from mynode.sql.plan.knowledge import Knowledge
 
 type Later[T] = Callable[[], T]
 type Counts = tuple[Expression | None, Expression | None]
@@ -102,6 +101,12 @@ class Prefilter(Frozen):
     on_vectors: VectorScan | None = None
 
 
+class RowBudget(Frozen, eq=False):
+    """How many rows some scans may read together before the `Adaptive` above them gives them up."""
+
+    rows: int
+
+
 class Scan(TableAccess):
     """The rows of a table. For `key`, `reverse`, `search` and `is_locked`, see `plan.Scan`.
 
@@ -126,6 +131,7 @@ class Scan(TableAccess):
     has_few_per_key: bool
     first_batch: FirstBatch | None
     prefilter: Prefilter | None = None
+    budget: RowBudget | None = None
 
 
 class Append(Node):
@@ -136,6 +142,7 @@ class Append(Node):
     plan_of: Callable[[plan.QueryNode], RowNode]
     is_ordered: bool
     first_batch: FirstBatch | None
+    budget: RowBudget | None
 
 
 # --- other sources of rows --------------------------------------------------------------------------------------------
@@ -307,6 +314,14 @@ class Recursion(Node):
     distinct: bool
 
 
+class Adaptive(Node):
+    """See `plan.Adaptive`. The budget is a number of runs, or of the rows that the scans with this budget read."""
+
+    input: RowNode
+    fallback: Later[RowNode]
+    budget: RowBudget | int
+
+
 class Materialize(Node):
     """A `plan.With` without a name, whose only scan is its input. So it simply keeps the rows of the query."""
 
@@ -401,7 +416,6 @@ class NestedLoop(Node):
     batched: Later[BatchedLookups | None]
     hashed: Later[HashInstead | None]
     lateral: Any
-    is_read_whole: bool
 
 
 class ScanInstead(Frozen):
@@ -493,14 +507,6 @@ class AmongChanges(Node):
 
     input: RowNode
     key_ordinal: int | None
-
-
-class BeforeWrites(Node):
-    """Like `Gather`, for a plan with bets; see `execution.hedging.before_writes`."""
-
-    input: RowNode
-    knowledge: Knowledge
-    has_bets: bool
 
 
 # --- vectors ----------------------------------------------------------------------------------------------------------
@@ -682,7 +688,7 @@ type RowNode = (
     | Numbered
     | BeforeStatement
     | AmongChanges
-    | BeforeWrites
+    | Adaptive
     | ToRows
     | VectorSort
 )

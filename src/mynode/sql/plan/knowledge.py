@@ -94,16 +94,10 @@ class Knowledge:
         asked: the tests of that kind whose share an estimate has needed.
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
-        may_bet: whether the plan may hope for an early end, or for few rows; see `optimizer.bets`.
-        can_restart: whether the statement can start again after a lost bet; see `execution.hedging`.
-        read_whole: the `Apply`s and `Recursion`s of which all rows are needed, by the ids of their own columns.
         leaves: counts the partitions that hold the rows of a table; 1 for an ordinary table.
     """
 
-    __slots__ = (
-        "asked", "assumed", "can_restart", "computed", "entries", "is_used", "leaves", "may_bet", "read_whole",
-        "rows", "statistics",
-    )  # fmt: skip
+    __slots__ = ("asked", "assumed", "computed", "entries", "is_used", "leaves", "rows", "statistics")
 
     def __init__(self, rows: Mapping[int, float], statistics: Mapping[int, TableStatistics]) -> None:
         self.rows = rows
@@ -112,9 +106,6 @@ class Knowledge:
         self.assumed: Mapping[Test, float] = {}
         self.asked: dict[Test, None] = {}
         self.is_used = False
-        self.may_bet = True
-        self.can_restart = False
-        self.read_whole: frozenset[int] = frozenset()
         self.computed: dict[object, float | None] = {}
         self.leaves: Callable[[Table], int] = lambda _: 1
 
@@ -130,12 +121,6 @@ class Knowledge:
     def assuming(self, shares: Mapping[Test, float]) -> Knowledge:
         """The same knowledge with an empty log, for another variant of the plan."""
         other = Knowledge(self.rows, self.statistics)
-        other.assumed, other.computed, other.can_restart = shares, self.computed, self.can_restart
+        other.assumed, other.computed = shares, self.computed
         other.leaves, other.entries = self.leaves, self.entries
-        return other
-
-    def without_bets(self) -> Knowledge:
-        """The same knowledge, for the plan that runs after a lost bet."""
-        other = self.assuming(self.assumed)
-        other.may_bet = False
         return other

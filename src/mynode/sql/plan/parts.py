@@ -31,7 +31,7 @@ def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
             return (node.input,)
         case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
             return ()
-        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion():
+        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion() | plan.Adaptive():
             return node.left, node.right
         case plan.Apply():
             return node.input, node.subquery
@@ -87,7 +87,7 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield run
         case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
-        case plan.Recursion() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan():
+        case plan.Recursion() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan() | plan.Adaptive():
             return
 
 

@@ -96,7 +96,7 @@ class KeyTest(Frozen):
 
 
 class KeyGrid(Frozen):
-    """The rows whose first columns in the path each pass their test, if they have one; see `optimizer.key_grids`.
+    """The rows whose first columns in the path each pass their test, if they have one; see `optimizer.paths.grids`.
 
     Attributes:
         merged: the order of the rows leaves out so many first columns, at most those that are `listed`.
@@ -251,7 +251,6 @@ class Scan:
         unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
         computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
         search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
-        stake: after so many rows, the query should rather start again with another plan; see `optimizer.bets`.
         is_locked: whether the statement changes or locks the rows; see `mvcc.recheck`.
         partitions: reads the rows of a partitioned table. It is set after the optimizer.
     """
@@ -272,7 +271,6 @@ class Scan:
     search: IndexSearch | None = None
     is_locked: bool = False
     partitions: PartitionScans | None = field(default=None, compare=False)
-    stake: int | None = field(default=None, compare=False)
 
     @property
     def columns(self) -> tuple[PlanColumn, ...]:
@@ -481,9 +479,8 @@ class Join:
 
     Attributes:
         keys: pairs (left expression, right expression) that must also be equal. The executor puts the right side into
-            a hash table by them. The rule `choose_joins` takes them out of the condition.
+            a hash table by them. The search takes them out of the condition.
         rows: about how many rows it returns, if a rule has estimated them.
-        whole_condition: the condition before that, so that the join can be chosen again.
     """
 
     kind: JoinKind
@@ -492,7 +489,6 @@ class Join:
     condition: Expression | None
     keys: tuple[tuple[Expression, Expression], ...] = ()
     rows: float | None = field(default=None, compare=False)
-    whole_condition: Expression | None = field(default=None, compare=False, repr=False)
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -503,15 +499,13 @@ class Join:
 class LookupJoin:
     """A join that runs its right side for each row of the left side. It sees the left columns as `OuterValue`s.
 
-    The right side contains the whole condition. `rows` has the same meaning as in `Join`. `stake` is like that of a
-    `Scan`, and counts the left rows.
+    The right side contains the whole condition. `rows` has the same meaning as in `Join`.
     """
 
     kind: JoinKind
     left: QueryNode
     right: QueryNode
     rows: float | None = field(default=None, compare=False)
-    stake: int | None = field(default=None, compare=False)
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -617,6 +611,25 @@ class SetOperation(Frozen):
     order: tuple[SortKey, ...] = ()
 
 
+class Adaptive(Frozen):
+    """Two plans with the same rows and columns. The left one runs until it has used up its budget, then the right one.
+
+    Attributes:
+        budget: how many rows the left side may read. It holds its rows back until then, so that it can be given up.
+        counts_runs: the node runs for each outer row, and the budget is the number of runs instead.
+    """
+
+    left: QueryNode
+    right: QueryNode
+    budget: int
+    counts_runs: bool = False
+
+    @property
+    def columns(self) -> tuple[PlanColumn, ...]:
+        """Those of both sides."""
+        return self.left.columns
+
+
 class Recursion(Frozen):
     """WITH RECURSIVE: runs the left side, then repeats the right side on the rows of the previous round.
 
@@ -668,5 +681,6 @@ QueryNode: TypeAlias = (
     | Apply
     | InitPlan
     | SetOperation
+    | Adaptive
     | Recursion
 )

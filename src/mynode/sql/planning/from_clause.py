@@ -6,7 +6,7 @@
                                              Scan(b)
                                            Scan(c)
 
-The optimizer finds a good order of the joins (`order_joins`). Here they have the order in which they are written.
+The optimizer finds a good order of the joins (`optimizer.paths`). Here they have the order in which they are written.
 """
 
 from __future__ import annotations

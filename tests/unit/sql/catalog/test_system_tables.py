@@ -8,9 +8,7 @@ import pytest
 
 from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import filling_of
-from mynode.sql.optimizer.choose_joins import choose_joins
-from mynode.sql.optimizer.rewriting import Rule
-from mynode.sql.optimizer.use_index import use_index
+from mynode.sql.optimizer.paths.search import choose_paths
 from tests.support.sql_database import SqlDatabase
 
 SCHEMA = (
@@ -104,9 +102,8 @@ JOINS = (
 )
 
 
-@pytest.mark.parametrize("rule", [use_index, choose_joins])
-def test_lookups_find_what_scans_find(database: SqlDatabase, rule: Rule) -> None:
-    plain = SqlDatabase(without_rule=rule)
+def test_lookups_find_what_scans_find(database: SqlDatabase) -> None:
+    plain = SqlDatabase(without_rule=choose_paths)
     for statement in SCHEMA:
         plain.execute(statement)
     for query in JOINS:

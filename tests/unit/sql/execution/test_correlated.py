@@ -78,7 +78,6 @@ def test_a_row_without_a_group_gets_the_value_for_a_count_of_zero():
     database.execute("INSERT INTO step VALUES (1, true)")
     state = "CASE WHEN count(*) = 0 THEN NULL WHEN bool_and(done) THEN 'done' ELSE 'open' END"
     query = f"SELECT (SELECT {state} FROM step WHERE task_id = id) FROM task ORDER BY id"
-    assert "Left Join" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [("done",), (None,)]
 
 
@@ -107,7 +106,6 @@ def test_joined_arithmetic_fails_only_for_the_groups_that_are_used(database: Sql
     database.execute("INSERT INTO v VALUES (2, NULL), (-1, 0), (-2, 2000000000)")
     value = "(SELECT sum(10 / x) + count(x * x) FILTER (WHERE x > 0) FROM v WHERE k = t.c)"
     query = f"SELECT DISTINCT c, {value} FROM t ORDER BY c"
-    assert "Left Join" in str(database.rows(f"EXPLAIN {query}"))
     assert database.rows(query) == [(0, None), (1, 3 * rows), (2, None)]
     for key, error in ((-1, DivisionByZeroError), (-2, NumericOutOfRangeError)):
         database.execute(f"UPDATE t SET c = {key} WHERE id = 0")

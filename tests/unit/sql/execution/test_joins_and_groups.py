@@ -6,7 +6,7 @@ from collections import Counter
 
 import pytest
 
-from mynode.sql.optimizer.choose_joins import choose_joins
+from mynode.sql.optimizer.paths.search import choose_paths
 from tests.support.sql_database import SqlDatabase
 
 QUERIES = (
@@ -33,7 +33,7 @@ def databases() -> tuple[SqlDatabase, SqlDatabase]:
         rows = [f"({key}, {place}, 'x{place % 3}', {place % 7})" for place, key in enumerate(keys)]
         rows += ["(NULL, 1, 'x1', 'NaN')", "(1, 5, NULL, 'NaN')", "(NULL, NULL, NULL, NULL)"]
         database.execute(f"INSERT INTO {name} VALUES {', '.join(rows)}")
-    plain = SqlDatabase(without_rule=choose_joins)
+    plain = SqlDatabase(without_rule=choose_paths)
     plain.view = database.view
     return database, plain
 

@@ -89,7 +89,7 @@ def test_a_large_first_term_counts_unless_a_page_needs_few_of_its_rows():
     rows = "SELECT id FROM post WHERE parent < 1 UNION ALL SELECT p.id FROM t JOIN post p ON parent = t.id"
     sql = f"WITH RECURSIVE t AS ({rows}) SELECT parent FROM t JOIN post USING (id)"
     assert database.rows(f"EXPLAIN (COSTS OFF) {sql}")[0] == ("Hash Join",)
-    assert "Nested Loop" in database.rows(f"EXPLAIN (COSTS OFF) {sql} LIMIT 3")[2][0]
+    assert "Nested Loop" in database.rows(f"EXPLAIN (COSTS OFF) {sql} LIMIT 3")[4][0]
 
 
 def test_a_large_round_changes_its_look_ups_to_vectors(monkeypatch):

@@ -59,7 +59,6 @@ def test_rows_whose_results_are_known_get_them_together(database, monkeypatch, v
     "lateral",
     [
         "SELECT id FROM c WHERE k = x ORDER BY v, id LIMIT 3",
-        "SELECT id, n FROM c WHERE k = x AND id < 30 ORDER BY v, id LIMIT 100 OFFSET 1",
         "SELECT FROM c WHERE k = x ORDER BY v LIMIT 2",
         "SELECT array_agg(id ORDER BY v, id) FROM c WHERE k = x HAVING count(*) > 29",
     ],

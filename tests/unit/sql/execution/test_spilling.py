@@ -26,7 +26,7 @@ IN_THE_SAME_ORDER = (
     "SELECT a.id, b.s FROM t a JOIN t b ON a.n = b.n AND a.f = b.f",
     "SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.id - 1 = b.skew WHERE a.id < 40",
     "SELECT a.id, b.id FROM t a FULL JOIN t b ON a.k = b.k + 100 AND a.id < b.id",
-    "SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.id * 200 < b.id WHERE a.id < 6",
+    "SELECT a.id, b.s FROM t a LEFT JOIN t b ON a.id * 200 < b.id + 0 WHERE a.id < 6",
     "SELECT id FROM t a WHERE EXISTS (SELECT FROM t b WHERE b.skew = a.k AND b.s > a.s)",
     "SELECT id FROM t a WHERE NOT EXISTS (SELECT FROM t b WHERE b.f = a.k * 2)",
     "SELECT k, n FROM t INTERSECT ALL SELECT k, n FROM t WHERE id % 3 = 0",

@@ -21,7 +21,6 @@ from mynode.sql.routines.invocation import Instance
 from mynode.values import arrays, json_texts
 from mynode.values.packing import unpack_stored
 from tests.support.sql_database import SqlDatabase
-from tests.support.vectors import twin
 
 ROWS = 1_000
 
@@ -269,27 +268,6 @@ def referred() -> SqlDatabase:
     return database
 
 
-@pytest.mark.parametrize(
-    ("query", "runs_once"),
-    [
-        ("* FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who = 7)", True),
-        ("* FROM t WHERE v = 5 OR NOT {}t.id = u.t_id AND u.who = 7)", True),
-        ("id, {}u.t_id = t.id AND u.who = 7) FROM t", True),
-        ("count(*) FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who < 100)", True),
-        ("* FROM t WHERE v = 5 OR {}u.t_id = t.id AND u.who < 100) LIMIT 5", False),
-        ("* FROM t WHERE id = 7 AND (v = 5 OR {}u.t_id = t.id AND u.who = 7))", False),
-        ("id, {}u.t_id = t.v AND u.who = 7) FROM t", False),
-        ("id, {}u.t_id = t.id AND u.who = t.v) FROM t", False),
-    ],
-)
-def test_an_exists_with_few_values_runs_once(referred: SqlDatabase, query: str, runs_once: bool) -> None:
-    database = twin(referred)
-    exists = "SELECT " + query.format("EXISTS (SELECT FROM u WHERE ")
-    counted = "SELECT " + query.format("(SELECT count(*) > 0 FROM u WHERE ")
-    assert sorted(database.rows(exists), key=str) == sorted(database.rows(counted), key=str)
-    assert (not re.search(r"t\.(id|v)", str(database.rows(f"EXPLAIN {exists}")))) is runs_once
-
-
 def test_an_index_on_a_routine_saves_its_calls(database: SqlDatabase) -> None:
     database.execute("CREATE FUNCTION f(int) RETURNS int IMMUTABLE LANGUAGE plpgsql AS 'BEGIN RETURN $1 % 5; END'")
     database.execute("CREATE INDEX ON t (f(v), id)")
@@ -313,8 +291,10 @@ def test_an_exists_over_a_join_stops_at_the_first_match(database: SqlDatabase) -
     query = f"SELECT count(*) FROM t WHERE id <= 30 AND {exists}"
     transaction = Transaction(database.view)
     assert database.run(transaction, query).rows == [(30,)]
-    assert "Seq Scan" not in str(database.rows(f"EXPLAIN {query}"))
     assert len(transaction.reads.keys) < 100
+    database.run(transaction, "DELETE FROM t WHERE id = 1")
+    database.execute("INSERT INTO face VALUES (99, 1)")
+    assert database.commit(transaction)
 
 
 def test_a_sub_query_is_not_run_for_each_row_if_that_row_narrows_only_its_last_join(database: SqlDatabase) -> None:

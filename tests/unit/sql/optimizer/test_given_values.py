@@ -33,7 +33,7 @@ def test_a_page_begins_with_its_index(database, rows):
     sql = f"{GIVEN} SELECT id, n, word FROM {rows} ORDER BY at LIMIT 2 FOR UPDATE OF job"
     assert database.rows(sql, (-2000, "b")) == [(1999, -2000, "b"), (1996, -2000, "b")]
     assert database.rows(sql, (None, "b")) == []
-    assert "Sort" not in str(database.rows(f"EXPLAIN {sql}", (-2000, "b")))
+    assert "Sort" not in str(database.rows(f"EXPLAIN {sql}", (-2000, "b"))).partition(" on job")[0]
 
 
 @pytest.mark.parametrize(

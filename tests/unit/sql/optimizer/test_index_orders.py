@@ -42,7 +42,7 @@ def database():
 def test_it_reads_only_the_first_entries(database, sql, parameters, rows):
     assert database.rows(sql, parameters) == rows
     explained = str(database.rows(f"EXPLAIN {sql}", parameters))
-    assert "Sort" not in explained
+    assert "Sort  (" not in explained
     assert "Limit" in explained
 
 

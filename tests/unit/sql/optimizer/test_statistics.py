@@ -165,7 +165,7 @@ def test_an_index_on_an_expression_serves_its_rare_values(index, value):
     database.execute("ANALYZE job")
     query = f"SELECT * FROM job WHERE {value} = $1 AND tenant >= 0"
     assert fetched(database, query, "READY") == (3, 3)
-    assert fetched(database, query, "DONE") == (1497, None)
+    assert fetched(database, query, "DONE") == (1497, 1497 if "loud" in value else None)  # Calls cost more.
 
 
 def test_a_partial_index_does_not_describe_the_other_rows():

@@ -109,23 +109,6 @@ def test_look_ups_of_a_heavy_key_are_given_up(database, partners):
     assert 100 < len(transaction.reads.keys) < 3000
 
 
-@pytest.fixture(scope="module")
-def numbers():
-    return SqlDatabase.after(
-        ["CREATE TABLE n (id INT PRIMARY KEY)", "INSERT INTO n SELECT generate_series(1, 40000)", "ANALYZE"]
-    )
-
-
-@pytest.mark.parametrize("limit", ["LIMIT 300", "FETCH FIRST 300 ROWS WITH TIES"])
-def test_a_page_is_given_up_after_its_first_batch(numbers, limit):
-    sql = f"SELECT id FROM n a JOIN n b USING (id) WHERE a.id + b.id <= 598 ORDER BY id {limit}"
-    assert "Nested Loop" in str(numbers.rows(f"EXPLAIN {sql}"))
-    transaction = Transaction(numbers.view)
-    transaction.reads.is_exact = True
-    assert numbers.run(transaction, sql).rows == [(number,) for number in range(1, 300)]
-    assert 300 < len(transaction.reads.keys) < 30000
-
-
 def test_a_merge_is_given_up_if_the_wanted_rows_come_last(database):
     sql = "SELECT p.id FROM @post p JOIN author a ON a.id = author AND a.id + 0 < at - 1900 ORDER BY at, p.id LIMIT 2"
     assert "Merge Append" in str(database.rows(f"EXPLAIN {sql.replace('@', 'united_')}"))

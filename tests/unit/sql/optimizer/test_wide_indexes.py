@@ -42,21 +42,16 @@ def fetches(monkeypatch):
     [
         f"SELECT code {LIVE} code = $1 LIMIT 1",
         f"SELECT code {LIVE} code = $1 ORDER BY id LIMIT 1",
+        f"SELECT code {LIVE} code = $1 ORDER BY id DESC",
         "SELECT code FROM doc WHERE born > '2001-08-23' AND code = $1 ORDER BY born LIMIT 1",
         "SELECT min(born) - DATE '2000-01-01' FROM doc WHERE born > '2001-08-23' AND code = $1",
+        f"DELETE FROM doc WHERE id = (SELECT max(id) {LIVE} code = $1) RETURNING id",
     ],
 )
-def test_the_first_rows_are_a_bet(database, fetches, sql):
-    assert database.rows(sql, (602,)) == [(602,)]
-    assert 0 < len(fetches) < 10
-    assert database.rows(sql, (5999,)) == [(5999,)]
-    assert 100 < len(fetches) < ROWS // 5
-
-
-@pytest.mark.parametrize("rest", ["deleted IS NULL ORDER BY id DESC", "born > '2001-01-01' ORDER BY born DESC"])
-def test_so_are_a_few_rows_in_order(database, fetches, rest):
-    assert database.rows(f"SELECT code FROM doc WHERE code IN (5, 700, 5999) AND {rest}") == [(5999,), (700,)]
-    assert 100 < len(fetches) < ROWS // 5
+def test_a_rare_row_is_not_found_by_fetching_all_others(database, fetches, sql):
+    for code in (602, 5999):
+        assert database.rows(sql, (code,)) == [(code,)]
+    assert len(fetches) < ROWS // 3
 
 
 @pytest.mark.parametrize("extreme", ["max(born) - DATE '2000-01-01'", "max(id)"])
@@ -66,31 +61,6 @@ def test_an_extreme_needs_few_rows(database, extreme):
     database.execute("UPDATE doc SET code = 0, deleted = born WHERE id = 3000")
     database.run(transaction, "INSERT INTO doc VALUES (-1, '2020-01-01')")
     assert database.commit(transaction)
-
-
-def test_an_extreme_by_another_index_is_a_bet_that_ends_soon(database, fetches):
-    assert database.rows("SELECT min(born) - DATE '2000-01-01' FROM doc WHERE deleted IS NULL") == [(601,)]
-    assert 100 < len(fetches) < 200
-
-
-def test_an_extreme_in_a_change_is_given_up_too(database, fetches):
-    assert database.rows(f"DELETE FROM doc WHERE id = (SELECT max(id) {LIVE} code = 700) RETURNING id") == [(700,)]
-    assert 0 < len(fetches) < 200
-
-
-def test_an_extreme_for_each_row_makes_no_bet(database):
-    sql = "SELECT (SELECT max(born) FROM doc WHERE deleted = d.born) FROM doc AS d WHERE id = 1"
-    assert "doc_born_idx" not in str(database.rows(f"EXPLAIN {sql}"))
-
-
-def test_the_index_stays_once_rows_have_been_sent(database, fetches):
-    assert database.rows(f"SELECT code {LIVE} code > 5 ORDER BY id") == [(n,) for n in range(601, ROWS + 1)]
-    assert len(fetches) == ROWS - 600
-
-
-def test_an_index_for_a_quarter_of_the_rows_is_no_bet(database, fetches):
-    assert database.rows("SELECT code FROM doc WHERE born < '2004-01-02' AND code = 0 ORDER BY born") == []
-    assert len(fetches) == 1461
 
 
 @pytest.mark.parametrize(

@@ -14,23 +14,23 @@ constant array into an IN list.
 
 from __future__ import annotations
 
+from collections.abc import Sequence
+
 from mynode.sql import plan
 from mynode.sql.functions.registry import resolve_function, resolve_operator
 from mynode.sql.optimizer.normalize.barriers import guards_among
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import new_column
-from mynode.sql.optimizer.use_index import is_by_key, use_index
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
     Expression,
-    as_outer,
     conjunction,
     conjuncts,
     is_fixed,
     is_volatile,
 )
-from mynode.sql.plan.parts import below_filter, computed_keys, filter_conditions
+from mynode.sql.plan.parts import computed_keys
 
 
 @rule(plan.Filter)
@@ -44,27 +44,21 @@ def join_arrays(node: plan.QueryNode) -> plan.QueryNode:
     rest = conjunction(tuple(condition for condition in conditions if condition is not found))
     rows = node.input if rest is None else plan.Filter(node.input, rest)
     value, array = found.arguments
+    elements, equal = elements_of(array, value, conditions)
+    return plan.Join(plan.JoinKind.SEMI, rows, elements, equal)
+
+
+def elements_of(
+    array: Expression, value: Expression, conditions: Sequence[Expression]
+) -> tuple[plan.QueryNode, Expression]:
+    """A row for each element of the array in one of the conditions, and the comparison of the value with it."""
     unnest = resolve_function("unnest", [array.type], 0)
     element = new_column("unnest", unnest.result, nullable=True)
     equal = resolve_operator("=", [value.type, element.type], 0)
     elements: plan.QueryNode = plan.FunctionRows((unnest,), ((array,),), (element,))
     if isinstance(array, Call) and (guards := guards_among(conditions)):
         elements = plan.Barrier(elements, guards=guards)
-    return plan.Join(plan.JoinKind.SEMI, rows, elements, Call(equal, (value, ColumnValue(element))))
-
-
-def by_elements(filtered: plan.Filter) -> plan.QueryNode | None:
-    """The same rows by a look-up for each element, for a part of a join or of an OR; None if no index fits."""
-    semi = join_arrays.rewrite(filtered)
-    if not isinstance(semi, plan.Join) or semi.condition is None:
-        return None
-    element = frozenset(semi.right.columns)
-    equal = as_outer(semi.condition, element)
-    lookup = use_index(plan.Filter(filtered.input, conjunction((equal, *filter_conditions(semi.left))) or equal))
-    if not isinstance(scan := below_filter(lookup), plan.Scan) or not is_by_key(scan, element):
-        return None
-    joined = plan.LookupJoin(plan.JoinKind.INNER, plan.Distinct(semi.right), lookup)
-    return plan.Project(joined, tuple(map(ColumnValue, filtered.columns)), filtered.columns)
+    return elements, Call(equal, (value, ColumnValue(element)))
 
 
 def _is_membership(condition: Expression, scan: plan.Scan) -> bool:

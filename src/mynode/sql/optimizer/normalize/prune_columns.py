@@ -73,6 +73,9 @@ def pruned(node: plan.QueryNode, wanted: Wanted, descend: Descend) -> plan.Query
             return replace(node, left=left, right=right, columns=tuple(compress(node.columns, are_kept)))
         case plan.Distinct() | plan.SetOperation() | plan.Recursion():
             return change_inputs(node, lambda below: picked(node, below, below.columns, descend))
+        case plan.Adaptive():
+            kept = [column for column in node.columns if column in wanted]
+            return change_inputs(node, lambda side: picked(node, side, kept, descend))
         case plan.LookupJoin():
             left = descend(node, node.left, wanted | outer_columns(node.right))
             return replace(node, left=left, right=descend(node, node.right, wanted))

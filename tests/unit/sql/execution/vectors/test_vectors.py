@@ -121,7 +121,7 @@ QUERIES = (
     "SELECT * FROM t ORDER BY flag DESC NULLS LAST, b, free DESC",
     "SELECT id, f FROM t ORDER BY f DESC, day NULLS FIRST, list",
     "SELECT id FROM t ORDER BY u, odd DESC, at DESC, big",
-    "SELECT id, s FROM t ORDER BY k DESC, zoned - '2026-01-02Z' LIMIT 12 OFFSET 3",
+    "SELECT id, s FROM t ORDER BY -k, zoned - '2026-01-02Z' LIMIT 12 OFFSET 3",
     "SELECT id FROM t ORDER BY price / 3 NULLS FIRST LIMIT 4",
     "SELECT id FROM t ORDER BY b DESC LIMIT 30",
     "SELECT id FROM t ORDER BY 100 / k LIMIT 3",
