@@ -7,6 +7,9 @@ For example, `price * 2` with an INTEGER column becomes
 Conditions have three values: TRUE, FALSE and NULL, which is None here. Expressions are immutable and compared by value.
 
 `type` has no modifiers and no domain. Those are in `declared`, which only `binding.whole_types` reads.
+
+Each expression knows from its construction what it `contains`. So most questions about it, such as `is_volatile`, take
+constant time, and a search skips the parts that cannot have what it looks for.
 """
 
 from __future__ import annotations
@@ -14,7 +17,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field, replace
 from operator import is_
-from typing import ClassVar, Final, TypeAlias, assert_never
+from typing import ClassVar, Final, TypeAlias, assert_never, cast
+
+from msgspec.structs import force_setattr
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
@@ -68,6 +73,43 @@ class PlanColumn:
         return self.declared if self.declared is not None and self.declared.base is self.type else self.type
 
 
+class Contains:
+    """The bits of an expression's `contains`. They are plain integers, because a `Flag` takes ten times as long."""
+
+    COLUMN: Final = 1
+    OUTER_COLUMN: Final = 2
+    PARAMETER: Final = 4
+    AGGREGATE: Final = 8
+    WINDOW: Final = 16
+    VOLATILE_CALL: Final = 32
+    ROUTINE: Final = 64
+    QUERY: Final = 128
+    """The call of an `InitPlan`."""
+    PLACEHOLDER: Final = 256
+    """A `CaseValue` or a `PreviousValue`."""
+    ALTERNATIVES: Final = 512
+    """An OR or an IN list."""
+
+
+_OF_ROW: Final = Contains.COLUMN | Contains.AGGREGATE | Contains.WINDOW | Contains.VOLATILE_CALL
+
+
+def _contents(expression: Expression, own: int = 0) -> int:
+    for part in children(expression):
+        own |= part.contains
+    return own
+
+
+class _Composite(Frozen, kw_only=True):
+    """An expression with parts. `contains` is always computed, whatever the constructor is given."""
+
+    contains: int = 0
+    _OWN: ClassVar[int] = 0
+
+    def __post_init__(self) -> None:
+        force_setattr(self, "contains", _contents(cast("Expression", self), self._OWN))
+
+
 class _Leaf(Frozen):
     """An expression without parts. Hashing and comparing it can pause, and so can any search among expressions."""
 
@@ -81,6 +123,7 @@ class Constant(_Leaf):
     value: Value
     type: SqlType
     declared: SqlType | None = None
+    contains: ClassVar[int] = 0
 
     def __eq__(self, other: object) -> bool:
         pause_if_due()
@@ -111,9 +154,13 @@ class _OfColumn(_Leaf):
 class ColumnValue(_OfColumn):
     """The value of a column of the input row."""
 
+    contains: ClassVar[int] = Contains.COLUMN
+
 
 class OuterValue(_OfColumn):
     """The value of a column of the outer row, the row for which a sub-query or look-up is running."""
+
+    contains: ClassVar[int] = Contains.OUTER_COLUMN
 
 
 class ParameterValue(_Leaf):
@@ -122,6 +169,7 @@ class ParameterValue(_Leaf):
     number: int
     type: SqlType
     declared: SqlType | None = None
+    contains: ClassVar[int] = Contains.PARAMETER
 
     def __eq__(self, other: object) -> bool:
         pause_if_due()
@@ -132,12 +180,21 @@ class ParameterValue(_Leaf):
         return self.number
 
 
-class Call(Frozen):
+class Call(_Composite):
     """An operator, function or cast. If `Function.strict`, the result is NULL for a NULL argument."""
 
     function: Function
     arguments: tuple[Expression, ...]
     declared: SqlType | None = None
+
+    def __post_init__(self) -> None:
+        function = self.function
+        own = Contains.VOLATILE_CALL if function.volatile else 0
+        if function.routine is not None or function.is_query:
+            own |= Contains.QUERY if function.is_query else Contains.ROUTINE
+        for argument in self.arguments:
+            own |= argument.contains
+        force_setattr(self, "contains", own)
 
     @property
     def type(self) -> SqlType:
@@ -145,35 +202,36 @@ class Call(Frozen):
         return self.function.result
 
 
-class And(Frozen):
+class And(_Composite):
     """TRUE if all operands are TRUE, FALSE if any is FALSE, else NULL."""
 
     operands: tuple[Expression, ...]
     type: ClassVar[SqlType] = BOOLEAN
 
 
-class Or(Frozen):
+class Or(_Composite):
     """TRUE if any operand is TRUE, FALSE if all are FALSE, else NULL."""
 
     operands: tuple[Expression, ...]
     type: ClassVar[SqlType] = BOOLEAN
+    _OWN: ClassVar[int] = Contains.ALTERNATIVES
 
 
-class Not(Frozen):
+class Not(_Composite):
     """TRUE for FALSE, FALSE for TRUE, NULL for NULL."""
 
     operand: Expression
     type: ClassVar[SqlType] = BOOLEAN
 
 
-class IsNull(Frozen):
+class IsNull(_Composite):
     """`operand IS NULL`; never NULL itself."""
 
     operand: Expression
     type: ClassVar[SqlType] = BOOLEAN
 
 
-class IsTruth(Frozen):
+class IsTruth(_Composite):
     """`operand IS TRUE` or, with `truth` False, `operand IS FALSE`; never NULL itself."""
 
     operand: Expression
@@ -181,7 +239,7 @@ class IsTruth(Frozen):
     type: ClassVar[SqlType] = BOOLEAN
 
 
-class IsDistinct(Frozen):
+class IsDistinct(_Composite):
     """`left IS DISTINCT FROM right`: two NULLs count as equal. Never NULL itself. `equal` compares other values."""
 
     left: Expression
@@ -190,12 +248,13 @@ class IsDistinct(Frozen):
     type: ClassVar[SqlType] = BOOLEAN
 
 
-class InList(Frozen):
+class InList(_Composite):
     """`operand IN (items)`; all have the same type."""
 
     operand: Expression
     items: tuple[Expression, ...]
     type: ClassVar[SqlType] = BOOLEAN
+    _OWN: ClassVar[int] = Contains.ALTERNATIVES
 
 
 @dataclass(frozen=True, slots=True)
@@ -207,6 +266,7 @@ class CaseValue:
 
     id: int = field(compare=False)
     type: SqlType
+    contains: ClassVar[int] = Contains.PLACEHOLDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -215,6 +275,7 @@ class PreviousValue:
 
     id: int = field(compare=False)
     type: SqlType
+    contains: ClassVar[int] = Contains.PLACEHOLDER
 
 
 @dataclass(frozen=True, slots=True)
@@ -227,6 +288,10 @@ class Chain:
 
     id: int = field(compare=False)
     parts: tuple[Expression, ...]
+    contains: int = field(init=False, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "contains", _contents(self))
 
     @property
     def type(self) -> SqlType:
@@ -246,9 +311,13 @@ class Case:
     branches: tuple[tuple[Expression, Expression], ...]
     otherwise: Expression
     type: SqlType
+    contains: int = field(init=False, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        object.__setattr__(self, "contains", _contents(self))
 
 
-class Coalesce(Frozen):
+class Coalesce(_Composite):
     """The first operand that is not NULL; those after it are not evaluated."""
 
     operands: tuple[Expression, ...]
@@ -263,7 +332,7 @@ class SortKey(Frozen):
     nulls_first: bool
 
 
-class AggregateCall(Frozen):
+class AggregateCall(_Composite):
     """An aggregate function over the rows of a group. Only an `Aggregation` node evaluates it.
 
     Attributes:
@@ -281,6 +350,7 @@ class AggregateCall(Frozen):
     second: Expression | None = None
     order: tuple[SortKey, ...] = ()
     occurrence: int = 0
+    _OWN: ClassVar[int] = Contains.AGGREGATE
 
     @property
     def type(self) -> SqlType:
@@ -319,7 +389,7 @@ class Window(Frozen):
     order: tuple[SortKey, ...]
 
 
-class WindowCall(Frozen):
+class WindowCall(_Composite):
     """A function with OVER. Only a `Windowed` node evaluates it.
 
     Attributes:
@@ -334,6 +404,7 @@ class WindowCall(Frozen):
     frame: Frame
     type: SqlType
     occurrence: int = 0
+    _OWN: ClassVar[int] = Contains.WINDOW
 
 
 Expression: TypeAlias = (
@@ -367,12 +438,12 @@ def children(expression: Expression) -> tuple[Expression, ...]:
     if isinstance(expression, _Leaf):
         return ()
     match expression:
+        case And() | Or() | Coalesce():
+            return expression.operands
         case CaseValue() | PreviousValue():
             return ()
         case Chain():
             return expression.parts
-        case And() | Or() | Coalesce():
-            return expression.operands
         case Not() | IsNull() | IsTruth():
             return (expression.operand,)
         case IsDistinct():
@@ -497,50 +568,69 @@ def walk(expression: Expression) -> Iterator[Expression]:
         waiting.extend(children(node))
 
 
+def parts_with(expressions: Iterable[Expression], bits: int) -> list[Expression]:
+    """Like `walk` for each expression, but only the parts that contain one of these `Contains` bits."""
+    found: list[Expression] = []
+    for expression in expressions:
+        waiting = [expression] if expression.contains & bits else []
+        while waiting:
+            found.append(node := waiting.pop())
+            waiting += [part for part in children(node) if part.contains & bits]
+    return found
+
+
 def columns_in(expression: Expression) -> set[PlanColumn]:
     """The columns of the input row that the expression uses."""
-    return {node.column for node in walk(expression) if isinstance(node, ColumnValue)}
+    return columns_of((expression,))
 
 
 def columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
     """The columns of the input row that any of the expressions uses."""
-    return {column for expression in expressions for column in columns_in(expression)}
+    return _columns(list(expressions), ColumnValue)
 
 
 def outer_columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
     """The columns of outer rows that any of the expressions uses."""
-    return {node.column for expression in expressions for node in walk(expression) if isinstance(node, OuterValue)}
+    return _columns(list(expressions), OuterValue)
+
+
+def _columns(waiting: list[Expression], kind: type[ColumnValue | OuterValue]) -> set[PlanColumn]:
+    found: set[PlanColumn] = set()
+    bit = kind.contains
+    for node in waiting:  # The list grows during the loop.
+        if isinstance(node, kind):
+            found.add(node.column)
+        elif node.contains & bit:
+            waiting += children(node)
+    return found
 
 
 def is_fixed(expression: Expression) -> bool:
     """Whether the value does not depend on the input row. It may depend on the outer row and on parameters."""
-    if isinstance(expression, (Constant, ParameterValue, OuterValue)):
-        return True
-    is_of_row = any(isinstance(node, (ColumnValue, AggregateCall, WindowCall)) for node in walk(expression))
-    return not is_of_row and not is_volatile(expression) and is_closed(expression)
+    return not expression.contains & _OF_ROW and is_closed(expression)
 
 
 def is_closed(expression: Expression) -> bool:
     """Whether it can be computed by itself: it has the `Case` of each `CaseValue`, and likewise each `Chain`."""
+    if not expression.contains & Contains.PLACEHOLDER:
+        return True
     needed = {node.id for node in walk(expression) if isinstance(node, (CaseValue, PreviousValue))}
     return not needed or needed <= {node.id for node in walk(expression) if isinstance(node, (Case, Chain))}
 
 
 def is_steady(expression: Expression) -> bool:
     """Whether the value is the same in the whole execution: it depends on no row, not even the outer one."""
-    return is_fixed(expression) and not any(isinstance(node, OuterValue) for node in walk(expression))
+    return not expression.contains & Contains.OUTER_COLUMN and is_fixed(expression)
 
 
 def is_volatile(expression: Expression) -> bool:
     """Whether two evaluations with the same row and parameters can differ, as with `random()`."""
-    return any(isinstance(node, Call) and node.function.volatile for node in walk(expression))
+    return bool(expression.contains & Contains.VOLATILE_CALL)
 
 
 def is_built_in(expression: Expression) -> bool:
     """Whether it calls no routine and no sub-query."""
-    return not any(
-        isinstance(node, Call) and (node.function.routine or node.function.is_query) for node in walk(expression)
-    )
+    return not expression.contains & (Contains.ROUTINE | Contains.QUERY)
 
 
 def is_nullable(expression: Expression) -> bool:

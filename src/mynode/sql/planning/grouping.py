@@ -29,6 +29,7 @@ from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
     Constant,
+    Contains,
     Expression,
     PlanColumn,
     children,
@@ -36,8 +37,8 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
     only_if,
+    parts_with,
     substitute,
-    walk,
     with_children,
 )
 from mynode.sql.plan.parts import outer_columns
@@ -56,7 +57,7 @@ def wrong_grouping(position: int) -> GroupingError:
 
 def aggregate_calls(expressions: Iterable[Expression]) -> tuple[AggregateCall, ...]:
     """The distinct aggregates in the expressions, in the order of their first use."""
-    calls = (node for expression in expressions for node in walk(expression) if isinstance(node, AggregateCall))
+    calls = (node for node in parts_with(expressions, Contains.AGGREGATE) if isinstance(node, AggregateCall))
     return tuple(dict.fromkeys(calls))
 
 

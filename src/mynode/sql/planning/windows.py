@@ -19,20 +19,21 @@ from mynode.sql import plan
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.plan.expressions import (
     ColumnValue,
+    Contains,
     Expression,
     PlanColumn,
     Window,
     WindowCall,
     is_nullable,
     is_volatile,
+    parts_with,
     substitute,
-    walk,
 )
 
 
 def window_calls(expressions: Iterable[Expression]) -> tuple[WindowCall, ...]:
     """The distinct window function calls in the expressions, in order of first use."""
-    calls = (node for expression in expressions for node in walk(expression) if isinstance(node, WindowCall))
+    calls = (node for node in parts_with(expressions, Contains.WINDOW) if isinstance(node, WindowCall))
     return tuple(dict.fromkeys(calls))
 
 

@@ -77,7 +77,7 @@ def never_passes(condition: Expression) -> bool:
 
 def folded(expression: Expression) -> Expression:
     """The expression with its constant parts computed."""
-    return expression if isinstance(expression, Constant) else rewrite(expression, _fold)
+    return expression if isinstance(expression, (ColumnValue, Constant, ParameterValue)) else rewrite(expression, _fold)
 
 
 def _fold(expression: Expression) -> Expression | None:

@@ -13,19 +13,31 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import WITH_EXPRESSIONS, change_expressions
-from mynode.sql.plan.expressions import Call, Expression, InList, Or, columns_in, is_fixed, is_volatile, rewrite
+from mynode.sql.plan.expressions import (
+    Call,
+    Contains,
+    Expression,
+    InList,
+    Or,
+    columns_in,
+    is_fixed,
+    is_volatile,
+    rewrite,
+)
+from mynode.sql.plan.parts import expressions
 
 _MOST_COLUMNS: Final = 16
 
 
 @rule(*WITH_EXPRESSIONS)
 def or_to_in(node: plan.QueryNode) -> plan.QueryNode:
-    return change_expressions(node, with_in_lists)
+    has_any = any(each.contains & Contains.ALTERNATIVES for each in expressions(node))
+    return change_expressions(node, with_in_lists) if has_any else node
 
 
 def with_in_lists(expression: Expression) -> Expression:
     """The expression with ORs of equalities replaced by IN lists."""
-    return rewrite(expression, _merged)
+    return rewrite(expression, _merged) if expression.contains & Contains.ALTERNATIVES else expression
 
 
 def _merged(expression: Expression) -> Expression | None:
