@@ -33,7 +33,7 @@ from trio_util import AsyncValue
 from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
-from mynode.actors.plumbing.ports import ClientConnection
+from mynode.actors.plumbing.ports import ClientConnection, Diverted
 from mynode.actors.plumbing.short_waits import SHARED, Guess, ShortWaits
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
@@ -125,8 +125,6 @@ class _Slot:
     has_ended: bool = False
 
 
-FEWEST_GUESSING: Final = 3
-"""Fewer queries take less time than waking rpc_front once more."""
 _NO_SLOTS: Final[Mapping[SessionId, _Slot]] = {}
 
 
@@ -143,12 +141,11 @@ class QueryBatch(Struct, eq=False):
     """Pure queries that run and end together.
 
     Attributes:
-        queries: each has its slot as `owner`.
+        queries: each has its slot as `owner`. Those that have begun together share an `Activity`.
         version: that of the view on which they have run, if they have.
         overruns: the runs that go on alone, once that view is known to be fresh.
     """
 
-    activity: Activity
     queries: list[Query] = []
     version: int | None = None
     overruns: dict[Query, Overrun[Query]] = {}
@@ -313,7 +310,7 @@ class RpcFrontActor:
             nursery.start_soon(self._tell_members)
             try:
                 while True:
-                    self._handle_all(await self._inbox.drain(), nursery)
+                    self._handle_all(await (self._look_again() if waits.looks_again else self._inbox.drain()), nursery)
                     while True:
                         await self._work()
                         if not (waits.ready or self._startable):
@@ -338,6 +335,12 @@ class RpcFrontActor:
         async for members in self._members.eventual_values():
             for connection in self._followers:
                 connection.tell(members)
+
+    async def _look_again(self) -> list[FrontMessage]:
+        """Take the messages after the sockets have been read once more. Trio runs the tasks of a turn in any order."""
+        await trio.lowlevel.checkpoint()
+        await trio.lowlevel.checkpoint()
+        return self._inbox.clear()
 
     def _wake_up(self) -> None:
         self._inbox.post(WakeUp())
@@ -394,8 +397,14 @@ class RpcFrontActor:
         connection.refuse(request, error)
 
     def _send_replies(self) -> None:
+        diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
         for connection, replies in self._replies.items():
-            connection.post(replies)
+            if (diversion := connection.diversion) is None:
+                connection.post(replies)
+            else:
+                diverted[diversion.inbox].append((diversion.line, replies[0]))
+        for inbox, message in diverted.items():
+            inbox.post(message)
         self._replies.clear()
 
     # --- sessions -----------------------------------------------------------------------------------------------------
@@ -494,9 +503,10 @@ class RpcFrontActor:
             elif waiter.slot.short is waiter:
                 self._take_answer(waiter, answer, now)
                 statements.append(waiter)
-        if self._startable and (at_once := self._begin_all(statements)) is not None:
-            await self._run_queries(at_once, self._services.access.newest_view)
-            self._end_queries(at_once)
+        if self._startable and (at_once := self._begin_all(statements)):
+            self._batches[batch := QueryBatch(at_once)] = None
+            await self._run_queries(batch, self._services.access.newest_view)
+            self._end_queries(batch)
         if statements:
             await self._in_turns(each_in_turn(statements, _advance, _rest_of), self._hand_over_stack)
             now = self._now()
@@ -504,12 +514,13 @@ class RpcFrontActor:
                 if each.slot.short is each:
                     self._follow(each, now)
 
-    def _begin_all(self, statements: list[ShortStatement]) -> QueryBatch | None:
+    def _begin_all(self, statements: list[ShortStatement]) -> list[Query]:
         """Begin the next statement of each idle session. Returns the queries that need not wait for a view."""
         startable, self._startable, waits = self._startable, [], self._waits
         now, version = self._now(), self._services.access.newest_view.version
         refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
-        at_once: QueryBatch | None = None
+        at_once, later = list[Query](), list[Query]()
+        running, waiting = Activity(now, version), Activity(now, version, SNAPSHOT)
         for slot in startable:
             if slot.short is not None or slot.alone is not None or slot.has_ended:
                 continue
@@ -531,13 +542,14 @@ class RpcFrontActor:
                 session.begin(now, version)
                 slot.short = ShortStatement(slot, request, session.session.execute(request))
                 statements.append(slot.short)
+            elif query.needs_snapshot and slot.round > waits.confirmed:
+                later.append(query)
+                slot.short, query.owner, session.backend.activity = query, slot, waiting
             else:
-                if query.needs_snapshot and slot.round > waits.confirmed:
-                    batch = self._unasked = self._unasked or self._new_batch(Activity(now, version, SNAPSHOT))
-                else:
-                    batch = at_once = at_once or self._new_batch(Activity(now, version))
-                batch.queries.append(query)
-                slot.short, query.owner, session.backend.activity = query, slot, batch.activity
+                at_once.append(query)
+                slot.short, query.owner, session.backend.activity = query, slot, running
+        if later:
+            self._wait_for_view(later)
         return at_once
 
     def _refuses(self, slot: _Slot, request: StatementRequest, refusal: MyNodeError | None) -> bool:
@@ -562,11 +574,11 @@ class RpcFrontActor:
 
     def _flush(self) -> None:
         """Send the requests of all that wait."""
-        batch, self._unasked = self._unasked, None
-        if batch is not None:
-            self._waits.begin(batch, SNAPSHOT)
-            self._deadline = min(self._deadline, *[each.owner.session.deadline(each.request) for each in batch.queries])
-        self._waits.flush(batch if batch is not None and len(batch.queries) >= FEWEST_GUESSING else None)
+        batch, waits = self._unasked, self._waits
+        next_round = waits.round
+        waits.flush(len(self._replies), batch, 0 if batch is None else len(batch.queries))
+        if waits.round != next_round:
+            self._unasked = None
 
     # --- statements with steps ----------------------------------------------------------------------------------------
 
@@ -587,8 +599,8 @@ class RpcFrontActor:
             invariant(statement.has_ended and statement.failure is None, "nothing follows the final reply")
             session.end(now, short.request, effect.reply)
             self._reply(slot, effect.reply)
-            if session.is_holding and not slot.waiting:
-                self._startable.append(slot)
+            if session.is_holding and not (slot.waiting or slot.is_closed or self._draining):
+                self._rest(slot)
         elif type(effect) is Limit:
             waits.ready.append((short, None))
         elif not isinstance(effect, SHARED):
@@ -596,7 +608,7 @@ class RpcFrontActor:
         elif self._has_view_for(slot, effect):
             waits.ready.append((short, self._services.access.newest_view))
         else:
-            session.activity.effect = effect
+            session.backend.activity.effect = effect
             session.send_releases()
             self._deadline = min(self._deadline, session.deadline(short.request))
             waits.begin(short, effect)
@@ -614,9 +626,14 @@ class RpcFrontActor:
 
     # --- pure queries -------------------------------------------------------------------------------------------------
 
-    def _new_batch(self, activity: Activity) -> QueryBatch:
-        self._batches[batch := QueryBatch(activity)] = None
-        return batch
+    def _wait_for_view(self, queries: list[Query]) -> None:
+        if self._unasked is None:
+            self._batches[batch := QueryBatch()] = None
+            self._unasked = batch
+            self._waits.begin(batch, SNAPSHOT)
+        self._unasked.queries += queries
+        for each in {(query.request.timeout_ms, query.runner.data.limit_ms): query for query in queries}.values():
+            self._deadline = min(self._deadline, each.owner.session.deadline(each.request))
 
     async def _answer_queries(self, batch: QueryBatch, answer: Answer) -> None:
         if isinstance(answer, Guess):
@@ -637,9 +654,8 @@ class RpcFrontActor:
     def _end_queries(self, batch: QueryBatch) -> None:
         """Answer the queries that have their rows, and count them. The others go on with their steps."""
         self._batches.pop(batch, None)
-        now, activity = self._now(), batch.activity
-        seconds = activity.took_s = now - activity.started
-        alike: dict[tuple[Plan, str, int], list[OpenSession]] = {}
+        now = self._now()
+        alike: defaultdict[tuple[Activity, Plan, str, int], list[OpenSession]] = defaultdict(list)
         for query in batch.queries:
             slot: _Slot = query.owner
             session, request, completion = slot.session, query.request, query.completion
@@ -649,14 +665,15 @@ class RpcFrontActor:
             columns = query.plan.prepared.columns or None
             self._reply(slot, query.runner.last_reply(request, query.version, columns, query.rows, completion))
             session.succeeded = request.sequence
-            alike.setdefault((query.plan, request.sql, completion.rows_affected), []).append(session)
+            alike[session.backend.activity, query.plan, request.sql, completion.rows_affected].append(session)
             if session.is_holding:
                 if query.needs_snapshot:
                     session.took_view(now)
                 session.send_releases()
-                if slot.alarm == inf:
+                if query.needs_snapshot or slot.alarm == inf:
                     self._startable.append(slot)
-        for (_, _, rows), sessions in alike.items():
+        for (activity, _, _, rows), sessions in alike.items():
+            seconds = activity.took_s = now - activity.started
             sessions[0].session.count(seconds, rows, None, len(sessions))
             for session in sessions if seconds >= sessions[0].timeouts.logged_s else ():
                 session.note_wait(activity.effect, seconds if activity.effect else 0)

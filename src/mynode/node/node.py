@@ -28,7 +28,6 @@ from mynode.actors.plumbing.cleaner import Cleaner
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.actors.plumbing.cluster_services import ClusterServices
-from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.host import NodeHost
 from mynode.actors.plumbing.mailbox import Inbox, Reply
@@ -319,7 +318,6 @@ class Node:
                 batcher=self._batcher_inbox,
                 access=access,
                 links=self._links,
-                load=Load(self._surroundings.processor_s),
                 random=random,
             ),
             query_runner=partial(

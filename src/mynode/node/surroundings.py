@@ -69,8 +69,6 @@ class Surroundings:
     random: Random = field(default_factory=_BufferedRandom)
     now: Callable[[], datetime] = lambda: datetime.now(UTC)
     monotonic: Callable[[], float] = lambda: time.clock_gettime(_MONOTONIC)
-    processor_s: Callable[[], float] = time.thread_time
-    """Counts the processor time of the node's event loop."""
     sleep: Callable[[float], Awaitable[None]] = trio.sleep
     """Waits for this many seconds on the node's clock; used for Raft's ticks."""
     memory: ProcessMemory | None = None

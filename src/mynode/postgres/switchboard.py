@@ -1,23 +1,23 @@
 """Serves the rounds (`postgres.rounds`) of many connections at once, without waking their tasks.
 
-    sockets ── one poll ─► requests ── one message ─► rpc_front ─► replies ─► sockets
+    sockets ── one poll ─► requests ── one message ─► rpc_front ── one message ─► replies ─► sockets
 
 Waking a connection's task for a request, and again for its reply, costs more than a short statement does. So a task
-whose client sends rounds lends its connection to the switchboard, and sleeps until something else happens. As with a
-link to another node, whoever has a reply writes it to the socket, if that needs no wait.
+whose client sends rounds lends its connection to the switchboard, and sleeps until something else happens.
 """
 
 from __future__ import annotations
 
 import selectors
 from contextvars import copy_context
-from functools import partial
+from itertools import chain
 
 import structlog
 import trio
 
-from mynode.actors.plumbing.mailbox import Reply
-from mynode.actors.plumbing.ports import ClientConnection, SessionPort
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted, SessionPort
+from mynode.base.limits import MAX_SESSIONS
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.rounds import Rounds
 from mynode.session.api import StatementReply, StatementRequest
@@ -48,7 +48,7 @@ class Line:
 
 
 class Switchboard:
-    """Works while `run` runs.
+    """An actor that works while `run` runs. Its inbox has room for a reply and an end of each `Diversion`.
 
     Invariants: `_lines` has the connections whose tasks wait in `serve`. One that is not polled is running a round, and
     goes back to its task after that.
@@ -58,12 +58,19 @@ class Switchboard:
         self._sessions = sessions
         self._selector = selectors.DefaultSelector()
         self._lines: dict[Line, None] = {}
+        self._inbox: Inbox[Diverted] = Inbox(2 * MAX_SESSIONS)
+        self._statements: list[tuple[ClientConnection, StatementRequest]] = []
+        """They leave together, before a task of the switchboard waits."""
 
     async def run(self) -> None:
         """Run until cancelled, which must not be before the callers of `serve` are."""
         try:
-            await self._read()
+            async with trio.open_nursery() as nursery:
+                nursery.start_soon(self._read)
+                while True:
+                    self._write_all(await self._inbox.drain())
         finally:
+            self._inbox.close()
             for line in list(self._lines):
                 self._give_back(line)
             self._selector.close()
@@ -74,7 +81,7 @@ class Switchboard:
             return
         self._selector.register(line.stream.descriptor, selectors.EVENT_READ, line)
         self._lines[line] = None
-        line.is_polled, line.connection.diversion = True, partial(self._write, line)
+        line.is_polled, line.connection.diversion = True, Diversion(self._inbox, line)
         try:
             await line.back.arrived()
         finally:
@@ -101,7 +108,6 @@ class Switchboard:
         selector, descriptor = self._selector, self._selector.fileno()
         while True:
             await trio.lowlevel.wait_readable(descriptor)
-            statements: list[tuple[ClientConnection, StatementRequest]] = []
             answers: list[tuple[Line, bytes]] = []
             ready = selector.select(0)
             while ready:
@@ -112,13 +118,17 @@ class Switchboard:
                     elif isinstance(request, bytes):
                         answers.append((line, request))
                     else:
-                        statements.append((line.connection, request))
+                        self._statements.append((line.connection, request))
                 # Reading several took long enough for more to arrive. This ends, as no line is read twice.
                 ready = selector.select(0) if len(ready) > 1 else []
-            if statements:
-                self._sessions.submit_each(statements)
             for line, answer in answers:
                 self._send(line, answer)
+            self._submit()
+
+    def _submit(self) -> None:
+        if self._statements:
+            statements, self._statements = self._statements, []
+            self._sessions.submit_each(statements)
 
     @staticmethod
     def _begin(line: Line, data: bytes) -> StatementRequest | bytes | None:
@@ -132,6 +142,12 @@ class Switchboard:
         else:
             line.is_running, line.received = True, line.rounds.rest
         return request
+
+    def _write_all(self, messages: list[Diverted]) -> None:
+        for line, reply in chain.from_iterable(messages):
+            if line in self._lines:  # Otherwise its task has been cancelled, or its connection has ended.
+                self._write(line, reply)
+        self._submit()
 
     def _write(self, line: Line, reply: StatementReply | None) -> None:
         try:
@@ -156,7 +172,7 @@ class Switchboard:
         if request is None:
             self._give_back(line)
         else:
-            self._sessions.submit_each([(line.connection, request)])
+            self._statements.append((line.connection, request))
 
     def _send(self, line: Line, data: bytes) -> None:
         """End the running round with these replies, and begin the next one if it has been received."""
@@ -169,4 +185,4 @@ class Switchboard:
             elif isinstance(request, bytes):
                 self._send(line, request)
             else:
-                self._sessions.submit_each([(line.connection, request)])
+                self._statements.append((line.connection, request))

@@ -91,7 +91,7 @@ class BatchRequests(Frozen, tag=83):
     """Jobs for the leader of `term`, each with a number. The numbers of one `epoch`, which is one process, rise.
 
     Attributes:
-        load_percent: how busy the sender is; see `actors.plumbing.commit_delay`.
+        load_percent: only the last release uses it.
     """
 
     term: Term

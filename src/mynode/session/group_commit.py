@@ -35,16 +35,15 @@ from mynode.session.batch_messages import (
     Settled,
 )
 from mynode.session.data import SessionData
-from mynode.session.effects import Emit, OpenView, RunInBatch
+from mynode.session.effects import Emit, RunInBatch
 from mynode.session.runner import Runner
-from mynode.session.steps import Steps, decode_result, open_view
+from mynode.session.steps import Steps, decode_result
 from mynode.session.transaction_block import TransactionBlock
 from mynode.transactions.coordinator import Coordinator, Submission
 from mynode.transactions.large_commits import needs_staging
 from mynode.values.packing import pack
 from mynode.values.sizes import has_long_value
 
-_NEWEST: Final = OpenView(0)
 _TAG_ONLY: Final = b"\x92"
 """How a stored result without rows begins."""
 _decode_tag: Final = lru_cache(256)(decode_result)
@@ -69,8 +68,9 @@ def write(runner: Runner, request: StatementRequest) -> Steps[Emit | None]:
         return None
     if len(parameters) + len(context) > SHORT_PARAMETER_BYTES:
         return None
-    # A client's very first statement knows no version yet, and the newest view contains no attempt at it.
-    floor = request.floor or (yield from open_view(_NEWEST)).version
+    if (newest := data.backend.newest_view()) is None:
+        return None
+    floor = request.floor or newest.version  # A client's first statement knows none, and this has no attempt at it.
     types, columns = request.parameter_types, request.known_columns
     job = BatchedStatement(
         request.session_id, request.sequence, floor, request.sql, parameters, types, columns, context

@@ -11,6 +11,7 @@ and its driver sends the answer. The steps are the same whether they run in a ba
 
 from __future__ import annotations
 
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import replace
 from datetime import datetime
@@ -53,6 +54,7 @@ from mynode.transactions.coordinator import Level
 
 _OPEN: Final = TransactionStatus.OPEN
 _READ_COMMITTED: Final = Level.READ_COMMITTED
+_NO_QUERY: Final = re.compile(r"(?i)insert|update|delete|begin|commit|end").match
 _CREATED: Final[Mapping[type, str]] = {
     ast.CreateTable: "table",
     ast.CreateTableAs: "table",
@@ -204,13 +206,18 @@ class Session:
 
     def pure_query(self, request: StatementRequest) -> Query | None:
         """Begin the statement for the loop of `session.queries`, if it is a pure query and needs no other step."""
-        data = self.data
-        block, portal = data.block, request.portal
-        if request.is_retry or request.state is not None or request.declared is not None or data.advisory.is_used:
+        data, portal = self.data, request.portal
+        if (
+            _NO_QUERY(request.sql)
+            or request.is_retry
+            or request.state is not None
+            or request.declared is not None
+            or data.advisory.is_used
+        ):
             return None
         if portal is not None and (portal.name or portal.goes_on or portal.only_opens):
             return None
-        if block is None:
+        if (block := data.block) is None:
             if request.transaction or data.needs_defaults:
                 return None
             needs_snapshot = True

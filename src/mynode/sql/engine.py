@@ -31,6 +31,8 @@ from contextlib import contextmanager, suppress
 from dataclasses import replace
 from typing import Final, TypeAlias
 
+from msgspec.structs import replace as changed
+
 from mynode.base.errors import InvariantViolation
 from mynode.base.invariant import unreachable
 from mynode.base.limits import PLAN_CACHE_ENTRIES
@@ -136,6 +138,8 @@ class SqlEngine:
         """Parse one statement. Raises `SqlSyntaxError` with its position, or an error if a limit is exceeded."""
         parsed = self._parsed.get(text)
         if parsed is None:
+            if (fitting := self._shapes.general_of(text)) and (statement := self._parsed.get(fitting.text)):
+                return changed(statement, text=text, general=fitting)  # Keeping each such text would displace others.
             if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
             if (parsed := self._parse_as_general(text)) is None:

@@ -7,12 +7,12 @@ from random import Random
 
 import pytest
 
-from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay, Load
+from mynode.actors.plumbing.commit_delay import ENOUGH_COMMITS, FEWEST_SESSIONS, MOST_DELAY_S, CommitDelay
 
 DURATION_MS = 2_000
 
 
-def groups_of(transaction_ms: Sequence[int], load_percent: int = 0, add=CommitDelay.add) -> list[list[int]]:
+def groups_of(transaction_ms: Sequence[int]) -> list[list[int]]:
     """The groups, if each session sends its next COMMIT this long after its last one was released."""
     delay, groups, waiting = CommitDelay(), [], []
     due = list(range(len(transaction_ms)))
@@ -28,7 +28,7 @@ def groups_of(transaction_ms: Sequence[int], load_percent: int = 0, add=CommitDe
     for now in range(DURATION_MS):
         for session in [session for session, time in enumerate(due) if time == now]:
             waiting.append(session)
-            add(delay, session, now / 1000, load_percent)
+            delay.add(session, now / 1000)
             release_if_due(now)
         release_if_due(now)
     return groups
@@ -38,16 +38,14 @@ def test_few_sessions_never_wait() -> None:
     assert set(map(len, groups_of([8] * (FEWEST_SESSIONS - 1)))) == {1}
 
 
-@pytest.mark.parametrize("sessions", [FEWEST_SESSIONS, ENOUGH_COMMITS, 2 * ENOUGH_COMMITS])
+@pytest.mark.parametrize("sessions", [FEWEST_SESSIONS, 16, ENOUGH_COMMITS])
 def test_similar_sessions_fall_into_step(sessions: int) -> None:
     groups = groups_of([10 + session % 3 for session in range(sessions)])
-    assert set(map(len, groups[-100:])) == {min(sessions, ENOUGH_COMMITS)}
+    assert set(map(len, groups[-50:])) == {min(sessions, ENOUGH_COMMITS)}
 
 
-@pytest.mark.parametrize(("load_percent", "size"), [(-900, 1), (0, 1), (75, ENOUGH_COMMITS), (900, ENOUGH_COMMITS)])
-def test_long_transactions_fall_into_step_only_on_a_busy_node(load_percent: int, size: int) -> None:
-    groups = groups_of([70 + session % 4 for session in range(ENOUGH_COMMITS)], load_percent)
-    assert min(map(len, groups[-5:])) == size
+def test_long_transactions_fall_into_step() -> None:
+    assert set(map(len, groups_of([70 + session % 4 for session in range(16)])[-5:])) == {16}
 
 
 @pytest.mark.parametrize("slow_ms", [8, 14, 25, 45])
@@ -66,7 +64,7 @@ def test_the_connections_of_a_pool_hardly_wait(connections: int) -> None:
         if random.random() < 0.3:
             session = random.choice([each for each in range(connections) if each not in waiting])
             waiting[session] = now
-            delay.add(session, now / 1000, 60, took_s=0.0035)
+            delay.add(session, now / 1000, took_s=0.0035)
         if waiting and not delay.holds_back(now / 1000):
             delay.release(now / 1000)
             waits_ms += [now - since for since in waiting.values()]
@@ -78,7 +76,7 @@ def test_the_connections_of_a_pool_hardly_wait(connections: int) -> None:
 def waiting_for_the_others() -> CommitDelay:
     """All sessions have committed at 0, and the first one commits again."""
     delay = CommitDelay()
-    for session in range(FEWEST_SESSIONS):
+    for session in range(FEWEST_SESSIONS + 1):
         delay.add(session, 0)
     delay.release(0)
     delay.add(0, MOST_DELAY_S)
@@ -94,7 +92,7 @@ def test_a_commit_that_waits_in_vain_is_released() -> None:
 
 def test_a_commit_does_not_wait_for_sessions_that_wait_for_locks() -> None:
     delay = waiting_for_the_others()
-    delay.excuse(range(1, FEWEST_SESSIONS))
+    delay.excuse(range(1, FEWEST_SESSIONS + 1))
     assert not delay.holds_back(MOST_DELAY_S)
 
 
@@ -109,34 +107,7 @@ def test_a_commit_goes_at_once_if_its_transaction_has_queued_for_a_lock() -> Non
     assert delay.holds_back(2 * MOST_DELAY_S)
 
 
-def test_load_is_the_share_of_the_last_sample() -> None:
-    used_s = iter([40.0, 40.9, 41.0])
-    load = Load(used_s.__next__)
-    assert [load.percent(now) for now in (100, 101, 101.1, 111)] == [0, 90, 90, 1]
-
-
-def test_a_commit_from_an_idle_node_is_not_held_back_with_those_of_a_busy_one() -> None:
-    delay = CommitDelay()
-    for session in range(FEWEST_SESSIONS):
-        delay.add(session, 0, 100)
-    delay.release(0)
-    delay.add(0, 0.5, 100)
-    assert delay.deadline == pytest.approx(0.5 + 10 * MOST_DELAY_S)
-    delay.add(1, 0.5, 0)
-    assert delay.deadline == 0.5 + MOST_DELAY_S
-
-
-@pytest.mark.parametrize("sessions", [FEWEST_SESSIONS, 4 * ENOUGH_COMMITS])
-def test_writers_without_transactions_fall_into_step(sessions: int) -> None:
-    groups = groups_of([10 + session % 3 for session in range(sessions)], 70, CommitDelay.add_statement)
-    assert set(map(len, groups[-50:])) == {sessions}
-
-
-def test_writers_that_pause_on_an_idle_node_never_wait() -> None:
-    assert set(map(len, groups_of([30] * ENOUGH_COMMITS, 0, CommitDelay.add_statement))) == {1}
-
-
 def test_an_occasional_statement_goes_at_once() -> None:
     delay = waiting_for_the_others()
-    delay.add_statement("occasional", MOST_DELAY_S, 100)
+    delay.add("occasional", MOST_DELAY_S)
     assert not delay.holds_back(MOST_DELAY_S)

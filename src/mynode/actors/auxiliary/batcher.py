@@ -190,10 +190,10 @@ class BatcherActor:
                 self._answer(task, Returned(is_unsure=False))
             elif type(job) is BatchedCommit:
                 self._commits.append(task)
-                self._delay.add(job.session, now, requests.load_percent, job.took_s)
+                self._delay.add(job.session, now, job.took_s)
             else:
                 self._statements.append(task)
-                self._delay.add_statement(job.session, now, requests.load_percent)
+                self._delay.add(job.session, now)
         if epoch is not None:
             self._last_jobs[node] = epoch, last
 

@@ -40,6 +40,9 @@ class Connection(Protocol):
     pid: int
     """The process id of its newest session."""
 
+    diversion: Diversion | None
+    """See `ClientConnection.diversion`. While it is set, `post` must not be used."""
+
     overflow: list[StatementReply]
     """Replies from `post` that wait because the client reads too slowly."""
 
@@ -167,7 +170,7 @@ class FrontConnection:
         A cancellation does not interrupt this wait for a final reply, because every statement needs one.
         """
         if self.diversion is not None and reply.is_final:
-            self.diversion(reply)
+            self.diversion.inbox.post([(self.diversion.line, reply)])
             return
         self._end_diversion()
         try:
@@ -180,14 +183,11 @@ class FrontConnection:
 
     def _end_diversion(self) -> None:
         if self.diversion is not None:
-            self.diversion(None)
+            self.diversion.inbox.post([(self.diversion.line, None)])
             self.diversion = None
 
     def post(self, replies: Sequence[StatementReply]) -> None:
         """See `Connection.post`."""
-        if self.diversion is not None:
-            self.diversion(replies[0])
-            return
         if self._posted >= CONNECTION_OUTBOX_REPLIES:
             self.overflow += replies
             return

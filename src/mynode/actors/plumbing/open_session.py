@@ -254,7 +254,8 @@ class OpenSession:
 
     @property
     def _idle_since(self) -> float:
-        return self.activity.started + (self.activity.took_s or 0)
+        activity = self.backend.activity
+        return activity.started + (activity.took_s or 0)
 
     @property
     def _idle_deadline(self) -> float:

@@ -9,11 +9,12 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from typing import Annotated, Protocol, TypeAlias
+from typing import Annotated, Any, Protocol, TypeAlias
 
 from msgspec import Meta
 
 from mynode.actors.plumbing.cluster_messages import ClusterMessage
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.room import Room
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
@@ -41,8 +42,15 @@ class NodeIdentity(Frozen):
 # --- SQL -------------------------------------------------------------------------------------------------------------
 
 
-Diversion: TypeAlias = Callable[[StatementReply | None], None]
-"""Takes the only reply to a statement, or None if `ClientConnection.replies` has news. It never waits or raises."""
+Diverted: TypeAlias = list[tuple[Any, StatementReply | None]]
+"""For each `Diversion.line`, the only reply to its statement, or None if the diversion has ended."""
+
+
+class Diversion(Frozen):
+    """Where the replies of a connection go instead of its own queue. `line` names it in the messages."""
+
+    inbox: Inbox[Diverted]
+    line: object
 
 
 class ClientConnection(Protocol):

@@ -1,4 +1,9 @@
-"""Carries out the effects of rpc_front's batches, so that statements which wait together share one request."""
+"""Carries out the effects of rpc_front's batches, so that statements which wait together share one request.
+
+A round trip for a fresh view costs the node as much as a dozen reads by key. So busy clients should share one, instead
+of taking turns in two groups: while several clients wait for a view, or have just been answered, the next request waits
+for them. The node never idles for this.
+"""
 
 from __future__ import annotations
 
@@ -9,7 +14,6 @@ from typing import Any, Final
 
 import trio
 
-from mynode.actors.plumbing.commit_delay import Load
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs
@@ -26,6 +30,9 @@ from mynode.transactions.lock_messages import Busy
 
 SHARED: Final = OpenFreshView, OpenView, Lock, RunInBatch
 """The effects for which a statement can wait in a batch."""
+FEWEST_BUSY: Final = 3
+MOST_LOOKS: Final = 4
+"""A request for a fresh view waits for at most so many turns that answer `FEWEST_BUSY` clients."""
 
 
 class Guess(Frozen):
@@ -50,6 +57,7 @@ class ShortWaits[T]:
         round: the number of the next request for a fresh view.
         confirmed: the highest number of such a request that has been answered. The node's newest view has all that was
             acknowledged before it left.
+        looks_again: whether `flush` must be called again as soon as the sockets have been read.
 
     Invariants: `_sent` has the jobs that the batcher of `_leader` has not answered, oldest first. A waiter gets its
     `Guess` before its fresh view, or not at all.
@@ -63,7 +71,6 @@ class ShortWaits[T]:
         batcher: Inbox[BatcherMessage],
         access: StateAccess,
         links: PeerLinks,
-        load: Load,
         random: Random,
     ) -> None:
         self._node_id = node_id
@@ -71,7 +78,6 @@ class ShortWaits[T]:
         self._batcher = batcher
         self._access = access
         self._links = links
-        self._load = load
         self._epoch = random.getrandbits(62)
         self._leader: tuple[NodeId, Term] | None = None
         self._readers: list[T] = []
@@ -79,7 +85,10 @@ class ShortWaits[T]:
         """The requests for views that are neither answered nor abandoned, with their waiters."""
         self._jobs: list[tuple[T, Job]] = []
         self._sent: dict[int, tuple[T, float]] = {}
-        self._number = 0
+        self._number = self._looks = 0
+        self._busy_view: Reply[ReadView] | None = None
+        """The last request for a fresh view, while at least `FEWEST_BUSY` statements wait for it."""
+        self.looks_again = False
         self.ready: list[tuple[T, Answer]] = []
         self.round, self.confirmed = 1, 0
 
@@ -98,10 +107,19 @@ class ShortWaits[T]:
                 self._asked[view] = waiters
                 self._access.ask_view(effect.at_least, view)
 
-    def flush(self, guessing: T | None = None) -> None:
-        """Ask for a fresh view, and send the jobs for the batcher. `guessing` is a reader that wants a `Guess`."""
-        if self._readers:
-            self._ask_for_view(guessing)
+    def flush(self, answered: int, queries: T | None = None, count: int = 0) -> None:
+        """Send the jobs for the batcher, and ask for a fresh view unless more readers are about to come.
+
+        Args:
+            answered: how many clients get a reply in this turn.
+            queries: a reader that stands for `count` pure queries. If they are several, it may get a `Guess`.
+        """
+        is_held = self._busy_view is not None and self._leader is not None
+        self.looks_again = bool(self._readers) and not is_held and answered >= FEWEST_BUSY and self._looks < MOST_LOOKS
+        if self.looks_again:
+            self._looks += 1
+        elif self._readers and not is_held:
+            self._ask_for_view(queries if count >= FEWEST_BUSY else None)
         while self._jobs:
             jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
             numbered = list(enumerate([job for _, job in jobs], self._number + 1))
@@ -115,13 +133,14 @@ class ShortWaits[T]:
     def _ask_for_view(self, guessing: T | None) -> None:
         readers, self._readers, post = self._readers, [], self._front.post
         fresh: Forwarded[ReadView] = Forwarded(post, _Ask(readers, self.round))
-        self.round += 1
+        self.round, self._looks = self.round + 1, 0
         try:
             self._access.ask_fresh_view(fresh, None if guessing is None else Forwarded(post, _Ask([guessing], 0, True)))
         except MyNodeError as error:
             self.ready += zip(readers, repeat(error.with_traceback(None)))
         else:
             self._asked[fresh] = readers
+            self._busy_view = fresh if guessing is not None or len(readers) >= FEWEST_BUSY else None
 
     def forget(self, waiter: T) -> None:
         """It waits no more. A node that cannot reach its leader would otherwise keep it and its session."""
@@ -131,6 +150,8 @@ class ShortWaits[T]:
         for reply in [reply for reply, waiters in self._asked.items() if not waiters]:
             del self._asked[reply]
             reply.abandoned = True
+            if reply is self._busy_view:
+                self._busy_view = None
 
     def take(self, reply: Forwarded[Any]) -> None:
         """Take a view or a lock."""
@@ -142,12 +163,14 @@ class ShortWaits[T]:
             answer = Guess(answer) if ask.is_guess else answer
         self.ready += zip(ask.waiters, repeat(answer))
         self._asked.pop(reply, None)
+        if reply is self._busy_view:  # It would keep its view.
+            self._busy_view = None
 
     def _send(self, jobs: list[tuple[int, Job]]) -> bool:
         if self._leader is None:
             return False
         leader, term = self._leader
-        requests = BatchRequests(term, self._epoch, jobs, self._load.percent(trio.current_time()))
+        requests = BatchRequests(term, self._epoch, jobs)
         if leader == self._node_id:
             return self._batcher.offer(Jobs(leader, requests))
         return self._links.post(leader, (requests,))

@@ -424,7 +424,6 @@ class InProcessCluster:
         if self.lease_reads:
             clock.set_rate(self._random.uniform(1 - MAX_CLOCK_DRIFT_PERCENT / 100, 1))
         surroundings = Surroundings(
-            processor_s=lambda: 0,
             transport=_MemoryTransport(self.network, node_id, incarnation),
             random=Random(self._random.random()),
             now=clock.now,
