@@ -7,6 +7,7 @@ function returns the same. So each records the versions of the rules that it use
 |-----------------------|----------------------------------------|-------------------------------------------------|
 | `functions`           | a number                               | a release that changes any other result         |
 | `regular expressions` | a number                               | a release                                       |
+| `text search`         | a number                               | a release that changes a headline or a rewrite  |
 | `texts of types`      | a number                               | a release that changes how CHAR or REAL is      |
 |                       |                                        | written                                         |
 | `collations`          | that of ICU                            | a release, which requires one version of icu4py |
@@ -42,6 +43,7 @@ type Rules = tuple[tuple[str, str], ...]
 
 FUNCTIONS: Final = "functions"
 REGULAR_EXPRESSIONS: Final = "regular expressions"
+TEXT_SEARCH: Final = "text search"
 TEXTS_OF_TYPES: Final = "texts of types"
 COLLATIONS: Final = "collations"
 STEMMERS: Final = "stemmers"
@@ -65,6 +67,7 @@ def _checksum_of_mathematics() -> str:
 _VERSIONS: Final[dict[str, Callable[[], str]]] = {
     FUNCTIONS: lambda: "1",
     REGULAR_EXPRESSIONS: lambda: "1",
+    TEXT_SEARCH: lambda: "1",
     TEXTS_OF_TYPES: lambda: "1",
     COLLATIONS: lambda: "78.3",
     STEMMERS: lambda: "2.2.0",

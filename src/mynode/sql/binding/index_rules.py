@@ -44,7 +44,9 @@ _BY_NAMES: Final = {
     """~ ~* !~ !~* similar regexp_count regexp_instr regexp_like regexp_match regexp_matches regexp_replace
     regexp_split_to_array regexp_split_to_table regexp_substr substring like_regex""": _PATTERNS,
     """to_tsvector json_to_tsvector jsonb_to_tsvector to_tsquery plainto_tsquery phraseto_tsquery websearch_to_tsquery
-    ts_headline ts_lexize""": (rules.STEMMERS, rules.UNICODE),
+    ts_lexize""": (rules.STEMMERS, rules.UNICODE),
+    "ts_headline": (rules.STEMMERS, rules.TEXT_SEARCH, rules.UNICODE),
+    "ts_rewrite": (rules.TEXT_SEARCH,),
     "collate": (rules.COLLATIONS,),
     "initcap normalize parse_ident quote_ident unaccent": (rules.UNICODE,),
     "show_trgm similarity word_similarity strict_word_similarity": _TRIGRAMS,

@@ -11,7 +11,7 @@ from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
-from mynode.sql.text_search import documents, headlines, inspection, queries, ranking, vectors
+from mynode.sql.text_search import documents, headlines, inspection, queries, ranking, rewriting, vectors
 from mynode.sql.text_search.dictionaries import lexizer
 from mynode.sql.text_search.matching import matches
 from mynode.sql.text_search.objects import configuration, default_configuration, dictionary, name_of
@@ -148,7 +148,7 @@ FUNCTIONS: Final = (
     Function("numnode", (TSQUERY,), INTEGER, lambda query: queries.count_nodes(queries.parsed(query))),
     Function("querytree", (TSQUERY,), TEXT, queries.indexable),
     Function("tsquery_phrase", (*_QUERIES, INTEGER), TSQUERY, partial(queries.combined, PHRASE)),
-    Function("ts_rewrite", (*_QUERIES, TSQUERY), TSQUERY, queries.rewritten),
+    Function("ts_rewrite", (*_QUERIES, TSQUERY), TSQUERY, rewriting.rewritten),
     Function("ts_rewrite", (TSQUERY, TEXT), TSQUERY, inspection.rewritten_by, takes_context=True),
     *(
         returning(

@@ -21,8 +21,9 @@ from mynode.sql.text_search.documents import analyzed
 from mynode.sql.text_search.matching import holds
 from mynode.sql.text_search.parser import Kind
 from mynode.sql.text_search.queries import parsed
-from mynode.values import json_texts
+from mynode.values import json_texts, rules
 from mynode.values.documents import Json, Jsonb
+from mynode.values.doubts import Doubt, is_watched
 from mynode.values.extended.tsquery import Query, Word, words
 from mynode.values.extended.tsvector import MAX_POSITION
 from mynode.values.portions import joined
@@ -83,24 +84,33 @@ class _Text:
     """The tokens of a text.
 
     Attributes:
-        hits: by the ordinal of each token that is a word of the query: its position, and the operands that mean it.
+        hits: by the ordinal of each token that is a word of the query: its position, and the operand that means it.
+        repeats: the ordinals of a token's copies, one for each further operand. They count as words, but do not show.
     """
 
     def __init__(self, configuration: Configuration, text: str, query: Query | None, options: _Options) -> None:
         self.query = query
         self.options = options
         self.tokens: list[tuple[Kind, str]] = []
-        self.hits: dict[int, tuple[int, list[Word]]] = {}
-        operands, position = list(dict.fromkeys(words(query))), 0
+        self.hits: dict[int, tuple[int, Word]] = {}
+        self.repeats: set[int] = set()
+        operands, position = list(words(query))[::-1], 0
         for kind, token, lexeme in analyzed(configuration, text):
             position += lexeme is not None
-            if lexeme and (meant := [word for word in operands if _means(word, lexeme)]):
-                self.hits[len(self.tokens)] = min(position, MAX_POSITION), meant
-            self.tokens.append((kind, token))
+            first, meant = len(self.tokens), [word for word in operands if _means(word, lexeme)] if lexeme else ()
+            for ordinal, word in enumerate(meant, first):
+                self.hits[ordinal] = min(position, MAX_POSITION), word
+            self.tokens += [(kind, token)] * (len(meant) or 1)
+            self.repeats.update(range(first + 1, len(self.tokens)))
             if len(self.tokens) > _MOST_TOKENS:
                 raise ProgramLimitExceededError(f"the text for a headline has more than {_MOST_TOKENS:,} tokens")
+        if self.repeats and is_watched():  # They did not count.
+            raise Doubt(rules.TEXT_SEARCH)
         self._words = [0, *accumulate(kind not in _NOT_WORDS for kind, _ in with_pauses(self.tokens))]
-        self._hits = [0, *accumulate(each in self.hits for each in with_pauses(range(len(self.tokens))))]
+        self._hits = [0, *accumulate(map(self.is_hit, with_pauses(range(len(self.tokens)))))]
+
+    def is_hit(self, ordinal: int) -> bool:
+        return ordinal in self.hits and ordinal not in self.repeats
 
     def words(self, first: int, last: int) -> int:
         return self._words[last + 1] - self._words[first]
@@ -110,7 +120,7 @@ class _Text:
 
     def is_bad_end(self, ordinal: int) -> bool:
         kind, token = self.tokens[ordinal]
-        return ordinal not in self.hits and (kind in _BAD_ENDS or len(token.encode()) <= self.options.shortword)
+        return not self.is_hit(ordinal) and (kind in _BAD_ENDS or len(token.encode()) <= self.options.shortword)
 
     def up_to(self, first: int, last: int, most_words: int) -> int:
         """The last token of the stretch, or the one at which it has this many words."""
@@ -122,13 +132,12 @@ class _Text:
         longest = max(10 * self.options.maxwords, 100) * max(self.options.maxfragments, 1)
         ordinals = list(self.hits)
         for start, first in enumerate(ordinals):
-            seen: dict[Word, list[int]] = {}
+            seen: dict[int, list[int]] = {}
             for last in ordinals[start : start + longest]:
                 if last - first >= longest:
                     break
-                position, meant = self.hits[last]
-                for word in meant:
-                    seen.setdefault(word, []).append(position)
+                position, word = self.hits[last]
+                seen.setdefault(id(word), []).append(position)
                 if self.query is not None and _holds(self.query, seen):
                     yield first, last
                     break
@@ -140,13 +149,13 @@ class _Text:
         """The excerpts, in the order of the text. Those that touch are joined."""
         options, parts, end = self.options, list[str](), None
         for first, last in sorted(stretches):
-            if end is not None and first > end + 1:
+            if end is not None and not self.repeats.issuperset(range(end + 1, first)):
                 parts.append(options.fragmentdelimiter)
             for ordinal in with_pauses(range(first if end is None else max(first, end + 1), last + 1)):
                 kind, token = self.tokens[ordinal]
                 if kind is Kind.TAG and not options.highlightall:
                     parts.append(" ")
-                elif kind not in _REPEATED:
+                elif kind not in _REPEATED and ordinal not in self.repeats:
                     parts += (options.startsel, token, options.stopsel) if ordinal in self.hits else (token,)
             end = max(last, end or 0)
         return joined(parts, "")
@@ -156,8 +165,8 @@ def _means(word: Word, lexeme: str) -> bool:
     return lexeme.startswith(word.lexeme) if word.is_prefix else lexeme == word.lexeme
 
 
-def _holds(query: Query, seen: dict[Word, list[int]]) -> bool:
-    return holds(query, lambda word: seen.get(word, ()))
+def _holds(query: Query, seen: dict[int, list[int]]) -> bool:
+    return holds(query, lambda word: seen.get(id(word), ()))
 
 
 def _best_excerpt(text: _Text) -> _Stretch:
@@ -206,12 +215,12 @@ def _pieces(text: _Text, first: int, last: int) -> Iterator[tuple[int, int, int,
     """A cover in pieces of about MaxWords that begin and end with hits, each with its numbers of hits and words."""
     while first <= last:
         pause_if_due()
-        first = next(each for each in range(first, last + 1) if each in text.hits)
+        first = next(filter(text.is_hit, range(first, last + 1)), last)
         end = text.up_to(first, last, text.options.maxwords)
         hits, count = text.hit_count(first, end), text.words(first, end)
         if last > end + 1:
             beyond = end + 1
-            end = next(each for each in range(beyond, first - 1, -1) if each in text.hits)
+            end = next(filter(text.is_hit, range(beyond, first - 1, -1)), first)
             count -= text.words(end + 1, beyond)
         else:
             end = last

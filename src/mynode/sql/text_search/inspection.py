@@ -12,7 +12,7 @@ from mynode.sql.text_search.dictionaries import lexizer
 from mynode.sql.text_search.nested import run_nested
 from mynode.sql.text_search.objects import PARSER_OID, name_of
 from mynode.sql.text_search.parser import DESCRIPTIONS, Kind, tokens
-from mynode.sql.text_search.queries import rewritten
+from mynode.sql.text_search.rewriting import in_order, rewritten
 from mynode.values.extended.tsvector import WEIGHT_SHIFT, WEIGHTS, Vector
 from mynode.values.types import TSQUERY, TSVECTOR, Row, SqlType
 
@@ -77,4 +77,4 @@ def rewritten_by(context: ExecutionContext, query: str, sql: str) -> str:
     error = "ts_rewrite query must return two tsquery columns"
     for target, substitute in _rows(context, sql, (TSQUERY, TSQUERY), error):
         query = rewritten(query, str(target), str(substitute))
-    return query
+    return in_order(query)

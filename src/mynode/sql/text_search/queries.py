@@ -1,9 +1,9 @@
-"""Makes queries of what users type, and combines and rewrites queries."""
+"""Makes queries of what users type, and combines queries."""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable, Sequence
 from dataclasses import replace
 from functools import partial
 from typing import Final
@@ -119,49 +119,3 @@ def indexable(text: str) -> str:
 
     query = parsed(text)
     return "" if query is None else written(positive(query)) or "T"
-
-
-def rewritten(text: str, target: str, substitute: str) -> str:
-    """`ts_rewrite`: the query with `substitute` in place of `target`. The order of AND and OR does not matter."""
-    query, old, new = parsed(text), parsed(target), parsed(substitute)
-    if query is None or old is None:
-        return text
-    wanted = _form(old)
-
-    def rewrite(node: Query) -> Query | None:
-        if _form(node) == wanted:
-            return new
-        if isinstance(node, Word):
-            return node
-        if isinstance(old, Operation) and node.operator == old.operator in (AND, OR):
-            rest = _without(list(_operands(node)), list(map(_form, _operands(old))))
-            if rest is not None:
-                return _operation(node.operator, [*map(rewrite, rest), new], [])
-        return _rebuilt(node, rewrite)
-
-    return written(rewrite(query))
-
-
-def _operands(node: Operation) -> Iterator[Query]:
-    for part in with_pauses(node.parts):
-        is_same = isinstance(part, Operation) and part.operator == node.operator
-        yield from _operands(part) if is_same and isinstance(part, Operation) else (part,)
-
-
-def _form(node: Query) -> str:
-    """A text that queries share if they differ only in weights, and in the order of AND and OR."""
-    if isinstance(node, Word):
-        return repr(node.lexeme)
-    forms = sorted(map(_form, _operands(node))) if node.operator in (AND, OR) else list(map(_form, node.parts))
-    return f"{node.operator}{node.distances}({','.join(forms)})"
-
-
-def _without(parts: Sequence[Query], forms: list[str]) -> list[Query] | None:
-    """The parts without one for each form; None if a form is missing."""
-    rest = []
-    for part in with_pauses(parts):
-        if (form := _form(part)) in forms:
-            forms.remove(form)
-        else:
-            rest.append(part)
-    return None if forms else rest
