@@ -9,7 +9,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from dataclasses import replace
-from itertools import chain
+from itertools import chain, takewhile
 from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import (
@@ -45,6 +45,7 @@ from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, U
 from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
+from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.functions.additions import current_additions, schema_prefix, use_additions
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.result import Notice
@@ -75,6 +76,7 @@ lazy from mynode.sql.collations import api as collations
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
+_OWN_SYSTEM_TABLES: Final = ("mynode_progress", "pg_stat_statements")
 _CTID: Final = re.compile(r"(?:ctid(?<![a-z_]ctid)|xmin(?<![a-z_]xmin))(?![a-z_0-9])")
 """The whole word. It looks behind only after the letters, because `re` finds these much faster at the start."""
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
@@ -184,11 +186,14 @@ class TableNames:
     def key(self, name: ast.TableName, exists: Callable[[RelationKey], object] | None = None) -> RelationKey:
         """The key of the first relation on the search path that has this name; if there is none, where it would be.
 
-        `exists` tells whether there is such a relation; if it is not given, tables and views are searched.
+        `exists` tells whether there is such a relation; by default, tables, views and sequences are searched.
+        If a system table hides a user's relation, this is the system table's key, which the catalog does not have.
         """
         self._check_database(name)
         keys = _keys_of(name, self.path or ("",))
-        return keys[0] if len(keys) == 1 else next(filter(exists or self._is_table_or_view, keys), keys[0])
+        key = keys[0] if len(keys) == 1 else next(filter(exists or self._has_rows, keys), keys[0])
+        hiding = _system_table_before(key) if name.schema is None and not by_older_rules() else None
+        return hiding if hiding is not None and self.catalog.has_relation(key) else key
 
     def _check_database(self, name: ast.TableName) -> None:
         """Raises `FeatureNotSupportedError` if the name has a database that is not the current one."""
@@ -199,6 +204,9 @@ class TableNames:
 
     def _is_table_or_view(self, key: RelationKey) -> bool:
         return key in self.catalog.tables or key in self.catalog.views
+
+    def _has_rows(self, key: RelationKey) -> bool:
+        return self._is_table_or_view(key) or key in self.catalog.sequences
 
     def has(self, name: ast.TableName) -> bool:
         """Whether there is a table or view with this name."""
@@ -263,7 +271,14 @@ class TableNames:
     def look_up(self, name: ast.TableName) -> Table | None:
         """The table with this name, or None. Raises `FeatureNotSupportedError` for a system table."""
         _refuse_virtual(name)
-        table = self.catalog.tables.get(self.key(name))
+        key = self.key(name)
+        if schema_of(key) in VIRTUAL_SCHEMAS:
+            raise FeatureNotSupportedError(
+                f"{schema_of(key)} can only be queried",
+                position=name.position,
+                hint=f'The system table "{name.name}" comes first on the search path. Add the schema of your own.',
+            )
+        table = self.catalog.tables.get(key)
         if table is not None:
             self.used[table.key] = table
         return table
@@ -367,6 +382,15 @@ def _with_schema(schema: str, name: str, *, is_needed: bool) -> str:
 
 def _missing_schema(name: ast.TableName) -> InvalidSchemaNameError:
     return InvalidSchemaNameError(f'schema "{name.schema}" does not exist', position=name.position)
+
+
+def _system_table_before(key: RelationKey) -> RelationKey | None:
+    """The system table of the same name that is earlier on the search path. Those that PostgreSQL lacks hide none."""
+    name, path = name_of(key), full_path()
+    for schema in takewhile(schema_of(key).__ne__, path):
+        if schema in VIRTUAL_SCHEMAS and f"{schema}.{name}" in system_tables() and name not in _OWN_SYSTEM_TABLES:
+            return relation_key(schema, name)
+    return None
 
 
 def _refuse_virtual(name: ast.TableName) -> None:

@@ -18,7 +18,7 @@ from typing import Final
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedTableError
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import full_path, schema_of
+from mynode.relation.names import full_path
 from mynode.relation.roles import FIRST_IDENTITY, SELECT, identity
 from mynode.sql import plan
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
@@ -96,7 +96,7 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
     path = [schema for schema in full_path() if schema in VIRTUAL_SCHEMAS]
     names = [f"{schema}.{name.name}" for schema in (path if name.schema is None else (name.schema,))]
     full_name = next((candidate for candidate in names if candidate in system_tables()), names[0])
-    if name.schema is None and tables.has(name) and not _comes_first(full_name, name, tables):
+    if name.schema is None and (tables.has(name) or tables.sequence(name)):
         return None
     found = system_tables().get(full_name)
     if found is None:
@@ -115,13 +115,6 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
             for each in columns
         )
     return plan.CatalogRows(full_name, columns)
-
-
-def _comes_first(full_name: str, name: ast.TableName, tables: TableNames) -> bool:
-    """Whether a system table hides the user's table of this name. One that PostgreSQL's catalog lacks never does."""
-    if full_name not in system_tables() or name.name in ("mynode_progress", "pg_stat_statements"):
-        return False
-    return full_path().index(full_name.partition(".")[0]) < full_path().index(schema_of(tables.key(name)))
 
 
 def filling_of(name: str) -> Filling | None:
