@@ -49,7 +49,7 @@ _OTHER_VARIABLES: Final = [
 class _Ready:
     """A trigger with its compiled condition and its function, for one version of the catalog."""
 
-    __slots__ = ("_facts", "_function", "_row", "condition", "trigger")
+    __slots__ = ("_facts", "_function", "_not_computed", "_row", "condition", "trigger")
 
     def __init__(self, trigger: Trigger, table: Table, catalog: Catalog) -> None:
         routine = catalog.routines.get(trigger.function)
@@ -62,6 +62,9 @@ class _Ready:
             condition, old, new = bound(trigger.condition, partial(bind_when, table), table.with_trigger(trigger))
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
+        self._not_computed = {
+            ordinal for ordinal, each in enumerate(table.columns) if each.generated and trigger.timing == "BEFORE"
+        }
         self._function: Instance | Callable[[Row], Row] | None = None
         if routine is not None:
             self._function = Instance(routine, [self._row, self._row, *_OTHER_VARIABLES], self._row)
@@ -88,6 +91,8 @@ class _Ready:
         if not isinstance(self._function, Instance):
             return new and self._function(new)
         trigger, names = self.trigger, self._row.names
+        if new is not None and self._not_computed:
+            new = tuple([None if ordinal in self._not_computed else each for ordinal, each in enumerate(new)])
         rows = None if new is None else Record(names, new), None if old is None else Record(names, old)
         about = trigger.name, trigger.timing, "ROW" if trigger.for_each_row else "STATEMENT", event
         tables: dict[str, tuple[Any, SqlType]] = {}
