@@ -18,12 +18,13 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import binding, loaded, without_names
 from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.parsed import ParsedStatement, parsed_from
 from mynode.sql.plan.expressions import Expression
 from mynode.sql.routines.data_types import POLYMORPHIC, referenced_type
 from mynode.sql.routines.embedded_sql import Sql, only_expression, parameters_of
-from mynode.sql.schema.defining import defined
+from mynode.sql.schema.defining import can_change_meaning, defined
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
@@ -57,10 +58,27 @@ def defined_body(routine: Routine, written: Sql | Sequence[Sql], catalog: Catalo
 
     try:
         tree = part(written) if isinstance(written, Sql) else tuple(map(part, written))
+        if not by_older_rules():
+            _check_quoted_results(routine, catalog, tree)
         return defined(tree, partial(bind_body, routine, catalog))
     except SqlError as error:
         error.position = None
         raise
+
+
+def _check_quoted_results(routine: Routine, catalog: Catalog, tree: object) -> None:
+    """A quoted result is a text, which each call converts. So it must not depend on settings or names."""
+    match _statements(tree)[-1:]:
+        case [ast.Query(ast.Select(items))]:
+            result = referenced_type(routine.result, catalog)
+            outputs = [referenced_type(each.type, catalog) for each in routine.outputs] or result.fields or [result]
+            for item, wanted in zip(items, outputs, strict=False):
+                is_quoted = isinstance(item, ast.SelectExpression) and isinstance(item.expression, ast.StringLiteral)
+                if is_quoted and any(map(can_change_meaning, wanted.type.parts())):
+                    raise InvalidFunctionDefinitionError(
+                        f"return type mismatch in function declared to return {result.type}",
+                        hint=f"Cast the quoted constant to {wanted.type}.",
+                    )
 
 
 def _with_each_value(node: object) -> object:

@@ -149,6 +149,11 @@ def _spelled(value: Value, type_: SqlType) -> object:
         return format_text(value)
 
 
+def can_change_meaning(type_: SqlType) -> bool:
+    """Whether the text of such a constant could mean something else in another session, or after a rename."""
+    return (type_.element or type_) in REGISTERED or _is_read_by_settings(type_) or _has_links(type_)
+
+
 def _has_links(type_: SqlType) -> bool:
     single = type_.element or type_
     return bool(single.slots) or single in SEARCH_NAMES
@@ -354,10 +359,9 @@ class _Linker:
             return node
         cast = self._casts.get(id(node), False)
         type_ = REGCLASS if cast is None else value.type
-        is_registered = (type_.element or type_) in REGISTERED
-        if not (is_registered or _is_read_by_settings(type_) or _has_links(type_)):
+        if not can_change_meaning(type_):
             return node
-        if isinstance(value, Constant) and not is_registered:
+        if isinstance(value, Constant) and (type_.element or type_) not in REGISTERED:
             new = _changed(node, value=constant_text(value.value, type_))
         else:
             new = _changed(node, value=Open(node.value, _name_of(type_)))
