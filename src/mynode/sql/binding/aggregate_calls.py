@@ -28,7 +28,7 @@ from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import AggregateCall, Call, Coalesce, Constant, Expression, SortKey, is_nullable
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
-from mynode.values.types import ANY, BYTEA, INTEGER, JSON, JSONB, TEXT, UNKNOWN, record_of
+from mynode.values.types import ANY, BYTEA, CIDR, INET, INTEGER, JSON, JSONB, TEXT, UNKNOWN, record_of
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
 
@@ -90,6 +90,8 @@ def aggregate_call(
         arguments = [calls.for_json(each, node.position) for each in arguments]
     elif node.name not in ("count", "max", "min", "string_agg"):
         arguments = list(map(padded, arguments))
+    elif node.name in ("max", "min") and arguments[0].type is CIDR and not by_older_rules():
+        arguments = [calls.coerced(arguments[0], INET, CastLevel.IMPLICIT, node.position)]
     aggregate = resolve_aggregate(node.name, [argument.type for argument in arguments], node.position)
     wanted = aggregate.parameter or (TEXT if arguments[0].type is UNKNOWN else arguments[0].type)
     argument = calls.coerced(arguments[0], wanted, CastLevel.IMPLICIT, node.arguments[0].position)

@@ -43,6 +43,7 @@ from mynode.values.types import (
     UNKNOWN,
     SqlType,
     array_of,
+    collated,
 )
 lazy from mynode.sql.collations import api as collations
 
@@ -168,7 +169,11 @@ def gathered(subquery: plan.QueryNode, ids: ColumnIds, position: int) -> plan.Ag
     (column,) = subquery.columns
     aggregate = resolve_aggregate("array_agg", [column.type], position)
     call = AggregateCall(aggregate, boxed(padded(ColumnValue(column))), distinct=False)
-    array = ids.column("array", call.type, nullable=True, declared=whole_type(call))
+    whole, own = whole_type(call), column.whole_type
+    modified = array_of(own)  # Unlike array_agg, it keeps a length or a precision.
+    if (own.element or own).modifiers and own.domain is None and modified is not None and modified.base is call.type:
+        whole = collated(modified, whole.collation)
+    array = ids.column("array", call.type, nullable=True, declared=whole)
     return plan.Aggregation(subquery, (), (call,), (array,))
 
 

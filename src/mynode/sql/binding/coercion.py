@@ -16,6 +16,7 @@ from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.padding import padded, to_be_shown, unpadded
 from mynode.sql.binding.parameters import ParameterTypes
+from mynode.sql.binding.unnamed_rows import entry_check, with_known_entries
 from mynode.sql.binding.whole_types import collation_of, declared, returning, whole_type
 from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.bit_strings import from_integer
@@ -168,6 +169,8 @@ def _converted(
         expression, level = Constant(text, TEXT), CastLevel.EXPLICIT  # 'today' must be converted when the plan runs
     if isinstance(expression, Constant) and expression.value is None:
         return Constant(None, target)
+    if level is CastLevel.IMPLICIT and has_rows(target) and not by_older_rules():
+        expression = _with_fitting_entries(expression, target)
     if (
         isinstance(expression, Call)
         and expression.function.name == ROW
@@ -221,6 +224,16 @@ def _constant_name(expression: Expression, level: CastLevel) -> str | None:
     return (
         str(expression.value) if is_text and isinstance(expression, Constant) and expression.value is not None else None
     )
+
+
+def _with_fitting_entries(value: Expression, target: SqlType) -> Expression:
+    """The value, with a check that no entry of its unnamed rows must change for the target. See `entry_check`."""
+    if (check := entry_check(value.type, target)) is None:
+        return value
+    if isinstance(value, Call) and value.function.name == ROW:
+        pairs = zip(value.arguments, target.fields, strict=True)
+        return replace(value, arguments=tuple(_with_fitting_entries(entry, type_) for entry, (_, type_) in pairs))
+    return _call_or_constant(check, value)
 
 
 def _as_row(row: Call, target: SqlType, level: CastLevel, parameters: ParameterTypes) -> Expression | None:
@@ -309,7 +322,7 @@ def matching_type(types: Iterable[SqlType]) -> SqlType | None:
         elif type_ not in (common, UNKNOWN) and not _is_wider(common, type_):
             return None
         elif common.fields:
-            common = widened_row(common, type_)
+            common = widened_row(common if by_older_rules() else with_known_entries(common, type_), type_)
     return common
 
 

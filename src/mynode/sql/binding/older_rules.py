@@ -5,9 +5,12 @@
 | operators | chosen on the search path | built-in ones first, then users' in any schema; none in `IN` or `CASE` |
 | extensions | only on the search path | everywhere |
 | a type such as `cidr`, which d7b95e6 lacked | `pg_catalog` comes first | a user's type comes first |
+| a table named like a system table | `pg_catalog` comes first | the user's table comes first |
 | a domain | helps to choose a function | counts as its underlying type |
 | `CHAR(n)` | has its padding | has none |
 | `nullif` | has the type of its first argument | has the type in which it compares |
+| `min`, `max` and `nullif` of a `cidr` | an `inet` | a `cidr` |
+| unnamed rows whose entries have different types | only numbers and times are widened | any cast is applied |
 | `X'41'`, `N'a'`, `char 'abc'` | bits, a `bpchar`, a `bpchar` | bytes, no type, a `CHAR(1)` |
 | `user` | the role | a column, if there is one |
 | `pg_typeof` | a `regtype` | a text |

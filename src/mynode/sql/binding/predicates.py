@@ -35,9 +35,11 @@ from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
     BPCHAR,
+    CIDR,
     CITEXT,
     DATE,
     FLOAT,
+    INET,
     INTEGERS,
     NAME,
     REAL,
@@ -163,6 +165,8 @@ def null_if(calls: TypedCalls, arguments: Sequence[Expression], position: int, c
     first, second = arguments
     if (own := calls.own_comparison("=", first, second, position)) is not None:
         return Call(null_if_by(own.function, own.arguments[0].type), own.arguments)
+    if first.type is CIDR and not by_older_rules():  # PostgreSQL compares networks only as addresses.
+        first = calls.coerced(first, INET, CastLevel.IMPLICIT, position)
     left, right, equal = calls.compared("=", first, second, position)
     call = Call(choice("nullif", left.type), (left, right))
     if first.type is left.type:
