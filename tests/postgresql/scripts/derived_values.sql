@@ -66,3 +66,12 @@ SET search_path = early, public;
 DO $$ BEGIN DELETE FROM t; EXCEPTION WHEN wrong_object_type OR undefined_table THEN END $$;
 SELECT count(*) FROM public.t;
 --> [2]
+
+-- A time zone or a style holds for the rest of the statement that sets it.
+CREATE TABLE place (zone text, at timestamptz, took interval);
+INSERT INTO place VALUES ('Asia/Tokyo', '2020-01-01 00:00Z', '1 day'), ('America/New_York', '2020-01-01 00:00Z', '1 day');
+SELECT set_config('TimeZone', zone, true), at::text, set_config('intervalstyle', 'iso_8601', true), took::text FROM place;
+--> [America/New_York|2019-12-31 19:00:00-05|iso_8601|P1D]
+--> [Asia/Tokyo|2020-01-01 09:00:00+09|iso_8601|P1D]
+SELECT DISTINCT at::text, took::text FROM place;
+--> [2020-01-01 00:00:00+00|1 day]
