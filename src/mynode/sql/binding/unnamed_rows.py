@@ -59,7 +59,7 @@ def _check(source: SqlType, target: SqlType) -> Callable[[Any], Any] | None:
         return None
     cast = find_cast(source, target, CastLevel.IMPLICIT)
     if cast is None or source.base is BPCHAR or target.base in (REAL, FLOAT):
-        return partial(_unchanged, source, target, cast and cast.convert)
+        return partial(_unchanged, source, target, None if cast is None else cast.convert)
     return None
 
 

@@ -126,7 +126,7 @@ def rewritten(text: str, target: str, substitute: str) -> str:
     if query is None or old is None:
         return text
     tree, wanted = (_sorted(_tree(each, is_flat=True)) for each in (query, old))
-    found = _replaced(tree, wanted, new and _tree(new, is_flat=False))
+    found = _replaced(tree, wanted, None if new is None else _tree(new, is_flat=False))
     return written(found and _query(found).query)
 
 
