@@ -45,7 +45,7 @@ from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, U
 from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
-from mynode.sql.catalog.system_tables import system_tables
+from mynode.sql.binding.system_names import listed_tables
 from mynode.sql.functions.additions import current_additions, schema_prefix, use_additions
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.plan.result import Notice
@@ -388,7 +388,7 @@ def _system_table_before(key: RelationKey) -> RelationKey | None:
     """The system table of the same name that is earlier on the search path. Those that PostgreSQL lacks hide none."""
     name, path = name_of(key), full_path()
     for schema in takewhile(schema_of(key).__ne__, path):
-        if schema in VIRTUAL_SCHEMAS and f"{schema}.{name}" in system_tables() and name not in _OWN_SYSTEM_TABLES:
+        if schema in VIRTUAL_SCHEMAS and (schema, name) in listed_tables() and name not in _OWN_SYSTEM_TABLES:
             return relation_key(schema, name)
     return None
 

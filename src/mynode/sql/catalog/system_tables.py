@@ -1,18 +1,17 @@
 """The columns of all tables in `pg_catalog` and `information_schema`, as in PostgreSQL 15.
 
-They come from the file `postgresql_tables.txt`.
+They come from `binding.system_names`.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from functools import cache
-from pathlib import Path
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.sql.binding.system_names import listed_tables
 from mynode.values.arrays import Vector
 from mynode.values.types import BOOLEAN, REGPROC, VECTORS, Category, ObjectId, SqlType, Value, type_from_text
 
@@ -75,12 +74,8 @@ class SystemTable(Frozen):
 @cache
 def system_tables() -> Mapping[str, SystemTable]:
     """All system tables, by their full names."""
-    text = Path(__file__).with_name("postgresql_tables.txt").read_text("utf-8")
-    tables = (SystemTable(schema, name, int(oid), *rest) for schema, name, oid, *rest in _TABLE.findall(text))
+    tables = (SystemTable(schema, name, int(oid), *rest) for schema, name, oid, *rest in listed_tables().values())
     return {table.full_name: table for table in tables}
-
-
-_TABLE: Final = re.compile(r"^(\w+) (\w+) (\d+) ([rv])\n((?: {4}.*\n)+)", re.MULTILINE)
 
 
 @cache
