@@ -28,6 +28,7 @@ from typing import Any, Final
 
 import tests
 from tests.corpus import Query, schema, selected
+lazy from mynode.base.errors import MyNodeError
 lazy from mynode.mvcc.transaction import Transaction
 lazy from mynode.sql.execution import python_source
 lazy from tests.support.sql_database import SqlDatabase
@@ -62,8 +63,14 @@ def _timed(database: SqlDatabase, query: Query) -> tuple[float, list[Any]]:
     return process_time() - began, rows
 
 
-def _answer(customers: int, query: Query) -> str:
-    return query.summary(_timed(_loaded(customers), query)[1])
+def _answer(customers: int, query: Query) -> str | None:
+    """None if the tree needs a library for this query that is not installed, as an older one may."""
+    try:
+        return query.summary(_timed(_loaded(customers), query)[1])
+    except MyNodeError as error:
+        if isinstance(error.__cause__, ModuleNotFoundError):
+            return None
+        raise
 
 
 def _execution(customers: int, query: Query) -> float:
@@ -106,10 +113,14 @@ def compare(sides: list[Executor], queries: list[Query], customers: int, lines: 
     """Prints the figures, and returns the titles of the queries whose answers differ."""
     executions, plannings, different = {}, {}, []
     for query in queries:
+        answers = {side.submit(_answer, customers, query).result() for side in sides}
+        if None in answers:
+            print(f"left out, for want of a library: {query.title}")  # noqa: T201
+            continue
+        if len(answers) > 1:
+            different.append(query.title)
         executions[query.title] = _in_turns(sides, _execution, customers, query)
         plannings[query.title] = _in_turns(sides, _planning, query)
-        if len({side.submit(_answer, customers, query).result() for side in sides}) > 1:
-            different.append(query.title)
     _report("execution", executions, lines)
     _report("planning", plannings, lines)
     return different
