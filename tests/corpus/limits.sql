@@ -243,7 +243,7 @@ SELECT id FROM customers c WHERE (SELECT count(*) FROM orders WHERE customer_id 
 -- with a count that matches last
 SELECT id FROM customers c WHERE (SELECT count(*) FROM orders WHERE customer_id = c.id) = 0 ORDER BY id LIMIT 5;
 -- answer: 5 rows, 68368571
--- budget: 30000
+-- budget: 50000
 
 -- any row with a count
 SELECT EXISTS (SELECT FROM customers c WHERE (SELECT count(*) FROM orders WHERE customer_id = c.id) > 2);

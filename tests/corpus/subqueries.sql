@@ -278,7 +278,7 @@ SELECT id, (SELECT array_agg(id ORDER BY id) FROM reviews WHERE customer_id = c.
 -- array
 SELECT id, ARRAY(SELECT id FROM orders WHERE customer_id = c.id ORDER BY placed) FROM customers c WHERE id < 200;
 -- answer: 199 rows, c5770c4b
--- budget: 3200
+-- budget: 14000
 
 -- above the average of its group
 SELECT count(*) FROM products p WHERE price > (SELECT avg(price) FROM products WHERE category = p.category);

@@ -111,6 +111,8 @@ MAX_WORK_BYTES: Final = MAX_QUERY_BYTES * 3 // 4
 """All of them together in one statement; less on a small node, see `memory_shares`."""
 TEMPORARY_FILE_BYTES: Final = 32 * 1024 * MIB
 """The setting `temp_file_limit`: the temporary file of one statement."""
+DOMAIN_BYTES: Final = 24 * MIB
+"""The approximate size of the outer rows for which a flattened sub-query runs at once, and also of its results."""
 KEPT_DIGESTS: Final = 1_000
 KEPT_DIGESTS_BYTES: Final = 32 * MIB
 """How many results of a correlated sub-query an execution caches, by the values of the outer row, and their approximate

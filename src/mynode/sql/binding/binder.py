@@ -560,7 +560,7 @@ class Binder:
         if is_and and node is self._unordered:
             return And(tuple(self.row_filter(operand, word) for operand in node.operands))
         first = self.condition(node.operands[0], word)
-        with self._results.conditionally(is_branch=not is_and), failing_late((first,)):
+        with self._results.conditionally(), failing_late((first,)):
             operands = (first, *(self.condition(operand, word) for operand in node.operands[1:]))
         return And(operands) if is_and else Or(operands)
 
@@ -609,7 +609,7 @@ class Binder:
         is_type = isinstance(operand, Call) and operand.function is TYPE_OF  # Each comparison chooses its type.
         conditions: list[Expression] = []
         for branch in node.branches:
-            with self._results.conditionally(is_branch=bool(conditions)), failing_late(conditions[:1]):
+            with self._results.conditionally(), failing_late(conditions[:1]):
                 if operand is None:
                     conditions.append(self.condition(branch.condition, "CASE/WHEN"))
                     continue
@@ -625,7 +625,7 @@ class Binder:
     def _coalesce(self, node: ast.FunctionCall) -> Expression:
         bound: list[Expression] = []
         for argument in node.arguments:
-            with self._results.conditionally(is_branch=bool(bound)), failing_late(bound[:1]):
+            with self._results.conditionally(), failing_late(bound[:1]):
                 bound.append(self.bind(argument))
         return Coalesce(*self._calls.same_type(bound, _positions(node.arguments), "COALESCE", node.position))
 

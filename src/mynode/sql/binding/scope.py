@@ -51,7 +51,7 @@ class ColumnIds:
     ) -> PlanColumn:
         """A new column. For the arguments see `PlanColumn`."""
         pause_if_due()
-        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared, False, origin)
+        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared, origin)
 
     def subquery_name(self, *, runs_once: bool) -> str:
         """The name of the next sub-query in EXPLAIN."""

@@ -51,7 +51,7 @@ class SubqueryResults:
     The same sub-query, written again, has the same column. So `SELECT (SELECT …) FROM t GROUP BY (SELECT …)` works.
     """
 
-    __slots__ = ("_calls", "_conditional", "_ids", "_in_branch", "_known", "_made", "_pending", "_twins")
+    __slots__ = ("_calls", "_conditional", "_ids", "_known", "_made", "_pending", "_twins")
 
     def __init__(self, ids: ColumnIds, calls: TypedCalls) -> None:
         self._ids = ids
@@ -60,7 +60,7 @@ class SubqueryResults:
         self._made: list[Pending] = []
         self._known: dict[Hashable, Expression] = {}
         self._twins = Twins()
-        self._conditional = self._in_branch = False
+        self._conditional = False
 
     def share_with(self, other: SubqueryResults) -> None:
         """Share the known sub-queries with `other` from now on."""
@@ -139,7 +139,7 @@ class SubqueryResults:
         name = self._ids.subquery_name(runs_once=not outer_columns(subquery))
         text = name.join(around)
         column = self._ids.column(text, type_.base, nullable=nullable, source=name, deferred=self._conditional)
-        column = replace(column, in_branch=self._in_branch, declared=type_)
+        column = replace(column, declared=type_)
         self._made.append(Pending(subquery, question, column))
         self._pending.append(self._made[-1])
         return ColumnValue(column)
@@ -251,14 +251,13 @@ class SubqueryResults:
         return ColumnValue(column)
 
     @contextmanager
-    def conditionally(self, *, is_branch: bool = True) -> Iterator[None]:
+    def conditionally(self) -> Iterator[None]:
         """Sub-queries bound in this block apply only to some rows, as in a CASE, and must not fail for the others."""
-        before = self._conditional, self._in_branch
-        self._conditional, self._in_branch = True, self._in_branch or is_branch
+        before, self._conditional = self._conditional, True
         try:
             yield
         finally:
-            self._conditional, self._in_branch = before
+            self._conditional = before
 
 
 def _results(pending: Sequence[Pending]) -> set[PlanColumn]:

@@ -15,11 +15,11 @@ from mynode.sql import plan
 from mynode.sql.execution import (
     analyze,
     changes,
+    dependent_join,
     foreign_keys,
     insert_or,
     merge,
     numbered_rows,
-    subqueries,
     with_changes,
 )
 from mynode.sql.execution.build_queries import QueryBuilder
@@ -204,7 +204,7 @@ class Builder(QueryBuilder):
 
     def _per_row(self, per_row: plan.PerRow, columns: Sequence[PlanColumn]) -> PerRow:
         if per_row.query is not None:
-            return subqueries.found_for_each(self.query(self._queries[id(per_row)][1]), columns)
+            return dependent_join.found_for_each(self.query(self._queries[id(per_row)][1]), columns)
         return Compiler(columns).rows(per_row.condition, per_row.values)
 
     def _target(self, node: plan.Insert | plan.Update) -> changes.Target:

@@ -7,7 +7,6 @@ functions over batches (see `compiler`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
-from dataclasses import replace
 from functools import cache, partial
 from typing import Final, assert_never
 
@@ -19,14 +18,12 @@ from mynode.sql import plan
 from mynode.sql.execution import (
     adaptive,
     analyze,
-    batched_subqueries,
     copied,
-    digests,
+    dependent_join,
     function_rows,
     grouping,
     index_expressions,
     kept_filter,
-    laterals,
     lookups,
     merge,
     nested_loops,
@@ -35,7 +32,6 @@ from mynode.sql.execution import (
     recursion,
     scan,
     set_operations,
-    subqueries,
     windows,
     with_changes,
     with_queries,
@@ -52,15 +48,12 @@ from mynode.sql.execution.joins import (
     tested_match,
 )
 from mynode.sql.execution.sort import sort_passes, sorted_rows
-from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Constant, Expression, PlanColumn, conjunction
 from mynode.values.types import BOOLEAN, SHORT_TYPES, Row
 lazy from mynode.sql.execution.vectors import build as vectors
 
-_FEW_LATERALS: Final = 100
-"""For so few outer rows, a LATERAL does not look for repeated values."""
 _COUNTED: Final = Constant(True, BOOLEAN)
 
 index_expressions.install()
@@ -161,9 +154,9 @@ class QueryBuilder:
             case physical.KeptFilter():
                 return _kept_filter(node, built[node.input])
             case physical.Apply():
-                return self._apply(node, built[node.input], built[node.subquery])
+                return dependent_join.dependent_join(node, built[node.input], built[node.subquery])
             case physical.InitPlan():
-                return subqueries.on_demand(node, built[node.input], built[node.result])
+                return dependent_join.on_demand(node, built[node.input], built[node.result])
             case physical.With(query=physical.ToRows() as query, keeps_vectors=True):
                 offer = cache(lambda: vectors.with_query(node.key, query, self))
                 return with_queries.offering(node.key, offer, built[node.input])
@@ -215,54 +208,8 @@ class QueryBuilder:
     def _nested_loop(self, node: physical.NestedLoop, left: Batches, right: Batches) -> Batches:
         bindings = [(column.id, ordinal) for ordinal, column in enumerate(node.left.columns) if column in node.outer]
         by_rows = lookup_joined(right, bindings, len(node.right.columns), node.kind)
-        logical = node.origin
-        assert isinstance(logical, plan.LookupJoin)
-        if node.lateral is None:
-            by_rows = lookups.batched(node, self.tables, by_rows, measures=self.measures)
-        else:
-            (lower,) = node.lateral
-            later = lower and (lambda each: self.query(lower(each)))
-            if estimated_rows(logical.left) > _FEW_LATERALS and (kept := laterals.remembering(logical, right, later)):
-                by_rows = kept
-            elif later:
-                by_rows = batched_subqueries.joining(logical, by_rows, later)
+        by_rows = lookups.batched(node, self.tables, by_rows, measures=self.measures)
         return lookups.adaptive(node, left, by_rows, lambda hashed: vectors.joining_rows(node, hashed, right, self))
-
-    def _apply(self, apply: physical.Apply, source: Batches, subquery: Batches) -> Batches:
-        node, lower = apply.logical, apply.lower
-        match node.question:
-            case plan.OnlyValue():
-                asking = digests.only_value()
-            case plan.OnlyRow():
-                asking = digests.only_row()
-            case plan.AnyRow():
-                asking = digests.any_row()
-            case plan.Membership():
-                asking = digests.membership()
-            case plan.AnyMatch(operands, compare):
-                operands_of = Compiler(node.input.columns).rows(None, operands)
-                if len(operands) > 1:
-                    asking = digests.member_row(operands_of)
-                elif compare[0].name == "=":
-                    asking = digests.member(operands_of)
-                elif compare[0].name == "<>":
-                    asking = digests.any_other(operands_of, compare[0].implementation)
-                else:
-                    asking = digests.any_beaten(operands_of, compare[0].implementation)
-                are_plain = all(isinstance(each, ColumnValue) and not each.column.deferred for each in operands)
-                asking = replace(asking, has_plain_operands=are_plain)
-        bindings = subqueries.bindings_of(node.subquery, node.input.columns, repeatable=apply.is_repeatable)
-        for_many = cache(
-            lambda: batched_subqueries.applying(node, lambda each: self.query(lower(each))) if lower else None
-        )
-        asked = subqueries.with_subquery(
-            subquery, asking, bindings, for_many, deferred=node.column.deferred, is_lazy=apply.is_lazy
-        )
-
-        def run(context: ExecutionContext) -> Iterator[list[Row]]:
-            yield from asked(source(context), context)
-
-        return run
 
 
 def _on_first_run(build: Callable[[], Batches]) -> Batches:

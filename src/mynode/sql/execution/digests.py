@@ -12,11 +12,14 @@ from functools import partial, reduce
 from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import CardinalityError
-from mynode.sql.execution.compiler import RowsFunction
+from mynode.sql import plan
+from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import in_batches
 from mynode.sql.functions.function import Implementation
+from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.nans import canonical
 from mynode.values.types import Row, Value
 
@@ -36,7 +39,6 @@ class Asking(Frozen):
         conclude: computes the result from the digest and the operands.
         operands: computes the operands from rows of the outer query, such as `x` in `x IN (SELECT ...)`.
         is_set: the question is IN, so the digest has all rows. Other digests have at most two.
-        has_plain_operands: they are only columns, so they neither fail nor have effects.
     """
 
     most: int | None
@@ -44,17 +46,33 @@ class Asking(Frozen):
     conclude: Conclude
     operands: RowsFunction | None = None
     is_set: bool = False
-    has_plain_operands: bool = True
 
 
-def only_value() -> Asking:
-    """The only value of the only row; raises `CardinalityError` if there are several rows."""
-    return Asking(2, lambda rows: None if (row := _only(rows)) is None else row[0], lambda value, _: value)
+def asking_for(question: plan.Question, columns: Sequence[PlanColumn]) -> Asking:
+    """For outer rows with these columns. A digest raises `CardinalityError` if there are too many rows."""
+    match question:
+        case plan.OnlyValue():
+            return Asking(2, lambda rows: None if (row := _only(rows)) is None else row[0], _itself)
+        case plan.OnlyRow():
+            return Asking(2, _only, _itself)
+        case plan.AllRows(most):
+            return Asking(most, lambda rows: tuple(rows) or None, _itself)
+        case plan.AnyRow():
+            return Asking(1, bool, _itself)
+        case plan.Membership():  # The result is a function of the operands, and the values never spill.
+            return Asking(None, _set_of, lambda values, _: partial(_contains, values))
+        case plan.AnyMatch(operands, (compare, *others)):
+            operands_of = Compiler(columns).rows(None, operands)
+            if others:
+                return Asking(None, _KnownRows, _KnownRows.has, operands_of, is_set=True)
+            if compare.name == "=":
+                return Asking(None, _set_of, _contains, operands_of, is_set=True)
+            return (_any_other if compare.name == "<>" else _any_beaten)(operands_of, compare.implementation)
+    unreachable("a `ForDomain` has a question of its own")
 
 
-def only_row() -> Asking:
-    """The only row as a RECORD; raises `CardinalityError` if there are several rows."""
-    return Asking(2, _only, lambda row, _: row)
+def _itself(digest: Any, _: Row) -> Any:
+    return digest
 
 
 def _only(rows: Sequence[Row]) -> Row | None:
@@ -63,26 +81,11 @@ def _only(rows: Sequence[Row]) -> Row | None:
     return rows[0] if rows else None
 
 
-def any_row() -> Asking:
-    """Whether there is a row."""
-    return Asking(1, bool, lambda found, _: found)
-
-
 class _Values(Frozen):
     """The values of a sub-query's rows without NULLs, and whether there was a NULL."""
 
     known: set[Value] | list[Value]
     has_null: bool
-
-
-def member(operand: RowsFunction) -> Asking:
-    """Whether the operand equals any value."""
-    return Asking(None, _set_of, _contains, operand, is_set=True)
-
-
-def membership() -> Asking:
-    """Like `member`, but the result is a function of the operands. The values never spill."""
-    return Asking(None, _set_of, lambda values, _: partial(_contains, values))
 
 
 def _set_of(rows: Sequence[Row]) -> _Values:
@@ -97,15 +100,6 @@ def _contains(values: _Values, operands: Row) -> bool | None:
     if operand is None:
         return None if values.known or values.has_null else False
     return canonical(operand) in values.known or (None if values.has_null else False)
-
-
-def member_row(operands: RowsFunction) -> Asking:
-    """Whether the operands equal the values of any row."""
-
-    def conclude(rows: _KnownRows, operands: Row) -> bool | None:
-        return rows.has(tuple(map(canonical, operands)))
-
-    return Asking(None, _KnownRows, conclude, operands, is_set=True)
 
 
 class _KnownRows:
@@ -125,8 +119,8 @@ class _KnownRows:
             self._by_nulls[_nulls(row)].add(tuple(map(canonical, row)))
         self._cut: dict[tuple[Ordinals, Ordinals], set[Row]] = {}
 
-    def has(self, row: Row) -> bool | None:
-        nulls = _nulls(row)
+    def has(self, operands: Row) -> bool | None:
+        nulls = _nulls(row := tuple(map(canonical, operands)))
         if not nulls and row in self._by_nulls.get((), ()):
             return True
         perhaps = (theirs for theirs in self._by_nulls if nulls or theirs)
@@ -145,7 +139,7 @@ def _nulls(row: Row) -> Ordinals:
     return tuple([ordinal for ordinal, value in enumerate(row) if value is None]) if None in row else ()
 
 
-def any_beaten(operand: RowsFunction, compare: Implementation) -> Asking:
+def _any_beaten(operand: RowsFunction, compare: Implementation) -> Asking:
     """`operand < ANY (...)`, and the same with `<=`, `>` or `>=`. Only the greatest, or the least, value matters."""
 
     def deciding(known: list[Value]) -> list[Value]:
@@ -154,7 +148,7 @@ def any_beaten(operand: RowsFunction, compare: Implementation) -> Asking:
     return _any_match(operand, compare, deciding)
 
 
-def any_other(operand: RowsFunction, differs: Implementation) -> Asking:
+def _any_other(operand: RowsFunction, differs: Implementation) -> Asking:
     """`operand <> ANY (...)`. Two different values are enough, because the operand cannot equal both."""
 
     def deciding(known: list[Value]) -> list[Value]:

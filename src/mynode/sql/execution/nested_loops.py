@@ -105,9 +105,7 @@ def matching(node: physical.HashJoin, plain: Match, unconditional: Callable[[], 
 
 
 def _is_repeatable(condition: Expression) -> bool:
-    if is_volatile(condition) or not is_built_in(condition) or sum(1 for _ in walk(condition)) > _MOST_PARTS:
-        return False
-    return not any(column.deferred for column in columns_in(condition))
+    return not is_volatile(condition) and is_built_in(condition) and sum(1 for _ in walk(condition)) <= _MOST_PARTS
 
 
 class _Side:

@@ -42,10 +42,8 @@ from mynode.sql.execution.runtime import (
     members,
     nan_last,
     picked,
-    reached,
 )
 from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
-from mynode.sql.functions.attempts import is_attempt
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.optional_conditions import is_of_parameters, tests_rows
 from mynode.sql.plan.expressions import (
@@ -125,7 +123,7 @@ class _LookUp(Frozen):
     is_plain: bool = False
 
 
-_CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last, reached)
+_CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last)
 
 
 def _is_short(text: Expression) -> bool:
@@ -172,7 +170,7 @@ class PythonSource:
     def is_identity(self, values: Sequence[Expression]) -> bool:
         """Whether the values are exactly the columns of the rows, in their order."""
         columns = [value.column for value in values if isinstance(value, ColumnValue)]
-        ordinals = [self.ordinals[column.id] for column in columns if not column.deferred]
+        ordinals = [self.ordinals[column.id] for column in columns]
         return len(values) == self.width and ordinals == list(range(self.width))
 
     # --- values -------------------------------------------------------------------------------------------------------
@@ -217,12 +215,8 @@ class PythonSource:
         match expression:
             case Constant():
                 return self._constant(expression.value)
-            case ColumnValue(PlanColumn(deferred=True) as column):
-                return _Code(f"reached({self._names[column.id]})", column.nullable)
             case ColumnValue():
                 return _Code(self._names[expression.column.id], expression.column.nullable, simple=True)
-            case OuterValue(PlanColumn(deferred=True) as column):
-                return _Code(f"reached(c.outer[{column.id}])", column.nullable)
             case OuterValue():
                 return _Code(f"c.outer[{expression.column.id}]", expression.column.nullable, simple=True)
             case ParameterValue():
@@ -231,9 +225,6 @@ class PythonSource:
                 return _Code(self._known_values[expression.id], nullable=True, simple=True)
             case InList() | Call() if look_up := self._look_up(expression):
                 return _Code(self._membership(look_up), is_nullable(expression))
-            case Call(function, (value,)) if is_attempt(function):
-                name, arguments = self._define(self.value(value).text)
-                return _Code(f"{self.global_name(function.implementation)}(c, {name}, {arguments})", nullable=True)
             case Call(function, (value,)) if function.inline == "{0}":
                 return self.value(value)
             case Call():

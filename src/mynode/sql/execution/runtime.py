@@ -9,11 +9,7 @@ from operator import itemgetter
 from random import Random
 from typing import Any, Final, Protocol, TypeAlias
 
-from msgspec import Struct
-
-from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import SqlError
 from mynode.sql.plan.expressions import Constant, Expression, ParameterValue
 from mynode.values.nans import canonical
 from mynode.values.types import Row, Value
@@ -104,31 +100,6 @@ def is_distinct(equal: Callable[..., Value], left: Value, right: Value) -> bool:
 def nan_last(value: float | Decimal) -> tuple[float, float | Decimal]:
     """The sort key of a number, with NaN after all others."""
     return (0, value) if value == value else (0.5, 0)
-
-
-class Deferred(Frozen):
-    """The error of a sub-query whose result may not be needed, as in a branch of CASE. Using the value raises it."""
-
-    error: SqlError
-
-
-class Unasked(Struct):
-    """Like `Deferred`, for a sub-query that has not run. It runs for its `row` when the value is first used."""
-
-    ask: Callable[[Row], Value] | None
-    row: Row
-    value: Value = None
-
-
-def reached(value: Value | Deferred | Unasked) -> Value:
-    """The value of a deferred column. Raises its error if it has one."""
-    if isinstance(value, Unasked):
-        if value.ask is not None:
-            value.value, value.ask = value.ask(value.row), None
-        return value.value
-    if isinstance(value, Deferred):
-        raise value.error
-    return value
 
 
 def large(value: str | bytes | None) -> str | bytes | None:

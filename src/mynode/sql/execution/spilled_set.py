@@ -9,7 +9,6 @@ from typing import Any
 from mynode.base.pausing import empty
 from mynode.sql.execution.context import Memory
 from mynode.sql.execution.partitions import Answering, Entry, SpilledTable, entered
-from mynode.sql.execution.runtime import Deferred
 from mynode.sql.execution.spool import Spool
 from mynode.values.nans import canonical
 from mynode.values.types import Row
@@ -35,8 +34,8 @@ class SpilledSet:
             part.close()
 
     def tested(self, batches: Iterable[list[Any]]) -> Iterator[list[Row]]:
-        """The last value of each row is its operands, or their `Deferred` error. It is replaced by the result."""
-        questions = ((batch, [None if type(row[-1]) is Deferred else row[-1] for row in batch]) for batch in batches)
+        """The last value of each row is its operands, or None if it does not ask. It is replaced by the result."""
+        questions = ((batch, [row[-1] for row in batch]) for batch in batches)
         for batch, found in self._table.answered(questions, Answering(_are_known)):
             yield [
                 (*row[:-1], is_known or self._unless_null(row[-1])) for row, is_known in zip(batch, found, strict=True)
@@ -50,8 +49,8 @@ class SpilledSet:
 
     def _unless_null(self, operands: Any) -> Any:
         """The result for operands that equal no row: NULL if they might, but for a NULL on one side."""
-        if type(operands) is Deferred:
-            return operands
+        if operands is None:
+            return False
         for row in self._rows if None in operands else self._with_nulls.readable():
             pairs = zip(operands, map(canonical, row), strict=True)
             if all(mine is None or theirs is None or mine is theirs or mine == theirs for mine, theirs in pairs):

@@ -20,21 +20,17 @@ again.
 from __future__ import annotations
 
 from mynode.sql import plan
-from mynode.sql.plan.expressions import Expression, OuterValue, conjunction, conjuncts, is_volatile, walk
+from mynode.sql.optimizer.unnest.pull_up import pulled_up
+from mynode.sql.plan.expressions import as_outer, conjunction, is_volatile, outer_columns_of
 from mynode.sql.plan.parts import is_volatile_plan, outer_columns
 
 
 def keep_filtered(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or isinstance(node.input, plan.ValueRows):
         return node
-    conditions = conjuncts(node.condition)
-    correlated = tuple(part for part in conditions if _uses_outer_row(part))
-    if not correlated or is_volatile(node.condition) or outer_columns(node.input) or is_volatile_plan(node.input):
+    outer = outer_columns_of([node.condition])
+    if not outer or is_volatile(node.condition) or outer_columns(node.input) or is_volatile_plan(node.input):
         return node
-    other = conjunction(tuple(part for part in conditions if not _uses_outer_row(part)))
-    kept_rows = node.input if other is None else plan.Filter(node.input, other)
-    return plan.Filter(kept_rows, conjunction(correlated) or node.condition, kept=True)
-
-
-def _uses_outer_row(condition: Expression) -> bool:
-    return any(isinstance(part, OuterValue) for part in walk(condition))
+    if (pulled := pulled_up(node, outer)) is None or (condition := conjunction(pulled.conditions)) is None:
+        return node
+    return plan.Filter(pulled.rows, as_outer(condition, outer), kept=True)

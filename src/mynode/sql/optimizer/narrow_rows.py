@@ -13,7 +13,7 @@ from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.prune_columns import Wanted, picked, pruned
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn
-from mynode.sql.plan.parts import nodes_read_whole, outer_columns
+from mynode.sql.plan.parts import nodes_read_whole
 from mynode.values.types import SHORT_TYPES
 
 _FEW_ROWS: Final = 1_000
@@ -49,10 +49,6 @@ def _own_way(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode | None:
             return replace(node, key=key, unused=unused, bare=key is None and len(unused) == len(node.table_columns))
         case plan.CatalogRows():
             return replace(node, unused=_unused(node.columns, wanted))
-        case plan.Filter(input=plan.Apply() as apply, kept=False) if _can_wait(apply, wanted):
-            rows = pruned(node, wanted, _descend)
-            kept = tuple(column for column in rows.columns if column in wanted)
-            return plan.Project(rows, tuple(map(ColumnValue, kept)), kept)
     return None
 
 
@@ -61,8 +57,6 @@ def _completed(rows: plan.QueryNode) -> plan.QueryNode:
         case plan.With():
             whole = (each for each in nodes_read_whole(rows.input) if isinstance(each, plan.WithScan))
             return replace(rows, is_read_whole=any(each.key == rows.key for each in whole))
-        case plan.Project() if any(column.deferred for column in rows.columns):
-            return _passing_errors(rows)
     return rows
 
 
@@ -74,30 +68,10 @@ def _only(rows: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     kept = tuple(column for column in with_pauses(rows.columns) if column in wanted)
     if len(kept) == len(rows.columns):
         return rows
-    return _passing_errors(plan.Project(rows, tuple(map(ColumnValue, kept)), kept))
+    return plan.Project(rows, tuple(map(ColumnValue, kept)), kept)
 
 
 def _without_long(rows: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     """For a node that holds only some rows at a time. Copying all to leave out short values would not pay."""
     is_light = all(column in wanted or column.type in SHORT_TYPES for column in with_pauses(rows.columns))
     return rows if is_light else _only(rows, wanted)
-
-
-def _passing_errors(node: plan.Project) -> plan.Project:
-    """A deferred column that is only passed on keeps its error for a later node, so it is read as a plain one."""
-    passed = (
-        ColumnValue(replace(column, deferred=False)) if column.deferred and value == ColumnValue(column) else value
-        for value, column in zip(node.values, node.columns, strict=True)
-    )
-    return replace(node, values=tuple(passed))
-
-
-def _can_wait(node: plan.QueryNode, wanted: Wanted) -> bool:
-    """Whether a filter's sub-query need run only for some rows. It does so if a projection then drops its column."""
-    if any(column.deferred and column in wanted for column in node.columns):  # Passing one on would compute it.
-        return False
-    while isinstance(node, plan.Apply):
-        if node.column.deferred and outer_columns(node.subquery):
-            return True
-        node = node.input
-    return False

@@ -13,8 +13,9 @@ from __future__ import annotations
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.optimizer import node_rules, with_queries
+from mynode.sql.optimizer import with_queries
 from mynode.sql.optimizer.assumptions import note_knowledge
+from mynode.sql.optimizer.keep_filtered import keep_filtered
 from mynode.sql.optimizer.keep_results import keep_results
 from mynode.sql.optimizer.memo import memo
 from mynode.sql.optimizer.narrow_rows import narrow_rows
@@ -23,9 +24,10 @@ from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import RULES, normalize
 from mynode.sql.optimizer.paths.search import choose_paths
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_query
+from mynode.sql.optimizer.unnest.stage import unnest
 from mynode.sql.plan.knowledge import Knowledge
 
-ALL_RULES: Final = (*RULES, *node_rules.UNNEST, choose_paths, *node_rules.AFTER_PATHS, keep_results)
+ALL_RULES: Final = (*RULES, choose_paths, keep_filtered, keep_results)
 """Tests leave out each of them in turn."""
 
 
@@ -41,10 +43,11 @@ def optimize(statement: plan.Plan, knowledge: Knowledge, without: Rule | None = 
         return rewrite_query(normalize(query, without), note_knowledge(knowledge))
 
     def with_paths(query: plan.QueryNode) -> plan.QueryNode:
-        query = node_rules.unnest(query, without)
+        query = unnest(query, without)
         query = query if without is choose_paths else choose_paths(query)
-        query = rewrite_query(query, *(rule for rule in node_rules.AFTER_PATHS if rule is not without))
-        return rewrite_query(query, *([] if without is keep_results else [keep_results]), with_guards)
+        return rewrite_query(
+            query, *(rule for rule in (keep_filtered, keep_results) if rule is not without), with_guards
+        )
 
     def optimized(top: plan.QueryNode) -> plan.QueryNode:
         top = with_queries.in_parts(top, normalized, with_paths)

@@ -21,9 +21,9 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.functions.volatility import is_immutable
-from mynode.sql.optimizer.join_subqueries import only_existence
 from mynode.sql.optimizer.normalize.fold_constants import is_truth_test
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
+from mynode.sql.optimizer.unnest.pull_up import existence
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -81,7 +81,7 @@ def _page_of_exists(node: plan.QueryNode) -> tuple[plan.Limit, Expression] | Non
     """For an EXISTS with a LIMIT of parameters: that LIMIT, and the test whether it is positive."""
     if not isinstance(node, plan.Apply) or not isinstance(node.question, plan.AnyRow):
         return None
-    page = only_existence(node.subquery)
+    page = existence(node.subquery)
     if not isinstance(page, plan.Limit) or page.offset or not page.limit or not is_of_parameters(page.limit):
         return None
     return page, Call(resolve_operator(">", [BIGINT, BIGINT], 0), (page.limit, Constant(0, BIGINT)))

@@ -288,15 +288,26 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
         case plan.Join():
             keys = tuple((change(left), change(right)) for left, right in node.keys)
             return replace(node, condition=node.condition and change(node.condition), keys=keys)
-        case plan.Apply(question=plan.AnyMatch() as question):
-            return replace(node, question=replace(question, operands=tuple(map(change, question.operands))))
-        case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.Apply() | plan.InitPlan():
+        case plan.Apply():
+            return replace(
+                node, question=_changed_question(node.question, change), guard=node.guard and change(node.guard)
+            )
+        case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.InitPlan():
             return node
         case plan.SetOperation() | plan.Recursion() | plan.Barrier() | plan.With() | plan.WithScan():
             return node
         case plan.Adaptive():
             return node
     assert_never(node)
+
+
+def _changed_question(question: plan.Question, change: Callable[[Expression], Expression]) -> plan.Question:
+    match question:
+        case plan.AnyMatch():
+            return replace(question, operands=tuple(map(change, question.operands)))
+        case plan.ForDomain(asked, keys):
+            return replace(question, question=_changed_question(asked, change), keys=tuple(map(change, keys)))
+    return question
 
 
 def _calls[Call: (AggregateCall, WindowCall)](

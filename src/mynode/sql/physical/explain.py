@@ -173,11 +173,10 @@ class Explanation(Frozen):
                 return self._over(node, "Materialize")
             case physical.With() | physical.InitPlan():
                 return self._with_init_plans(node)
-            case physical.Apply(logical=apply):
-                label = apply.column.source
-                if isinstance(apply.question, plan.AnyMatch) and apply.column.name.startswith("EXISTS("):
-                    label = f"{label} (hashed, for {describe_list(apply.question.operands)})"
-                below = self._node(node.input)
+            case physical.Apply():
+                below, label = self._node(node.input), node.columns[-1].source
+                label = f"{label} for {describe_list(node.keys)}" if node.is_flat else label
+                label = label if node.guard is None else f"{label} if {describe(node.guard)}"
                 return replace(below, inputs=(*below.inputs, self._node(node.subquery, label)))
             case physical.HashJoin():
                 shown = self._hash_join(node, node.kind, node.keys, node.condition)
@@ -210,9 +209,6 @@ class Explanation(Frozen):
                 return replace(self._hash_join(node, matching.kind, matching.keys, matching.condition), on_vectors=True)
             case physical.VectorNestedLoop(hashed=hashed):
                 return replace(self._nested_loop(node, hashed.matching.kind, lambda: hashed), on_vectors=True)
-            case physical.VectorApply():
-                below = self._node(node.input)
-                return replace(below, inputs=(*below.inputs, *self._node(node.result).inputs))
         assert_never(node)
 
     def _scan(self, node: physical.Scan | physical.VectorScan) -> Shown:
@@ -322,6 +318,10 @@ def _equalities(keys: physical.KeyPairs, text_of: Callable[[Expression], str]) -
 
 
 def _function_scan(node: physical.FunctionScan) -> str:
+    if node.functions[0].name == plan.DOMAIN_ROWS:
+        return "Domain Scan"
+    if node.functions[0].name == plan.LATERAL_ROWS:
+        return "Lateral Scan"
     match node.origin:
         case plan.FunctionRows(count=int(count)):
             return f"Values: {count} rows"

@@ -23,8 +23,8 @@ from mynode.sql.optimizer.paths.fallbacks import counted_scans
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import ALL_ROWS, FIRST_LOOKUPS, SOME_ROWS, Demand, demands_below
-from mynode.sql.physical.lazy_subqueries import lazy_below
-from mynode.sql.physical.lookups import batched_lookups, lookup_of
+from mynode.sql.physical.dependent_joins import lowered_apply
+from mynode.sql.physical.lookups import batched_lookups
 from mynode.sql.physical.lower_vectors import by_identity, hash_instead, lowered_part, sorted_grouping
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.scans import first_batch, is_single_row, lowered_scan, prefilter
@@ -39,12 +39,10 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import (
     expressions,
-    inputs,
     is_volatile_plan,
     locks_for_each_row,
     looked_up,
     outer_columns,
-    volatile_sources,
 )
 
 _MANY_OPERATORS: Final = 100
@@ -82,7 +80,6 @@ class Lowering:
         self.copied: plan.ValueRows | None = None
         self._budgets: dict[int, physical.RowBudget] = {}
         """For a `plan.Adaptive` and the scans that count against its budget, by `id()`."""
-        self._lazy: dict[int, bool] = {}
 
     def query(self, top: plan.QueryNode, demand: Demand = ALL_ROWS) -> RowNode:
         """The physical plan of a query whose rows are used as the demand says."""
@@ -97,7 +94,6 @@ class Lowering:
                 if isinstance(node, plan.Adaptive) and not node.counts_runs:
                     counting = map(id, (node, *counted_scans(node.left)))
                     self._budgets.update(dict.fromkeys(counting, physical.RowBudget(node.budget)))
-                self._lazy.update(lazy_below(node) if isinstance(node, plan.Project) else ())
             ends.append(len(waiting))
         self.is_deep |= len(waiting) > _MANY_OPERATORS
         for at in reversed(range(len(waiting))):
@@ -176,7 +172,7 @@ class Lowering:
                 fallback = cache(partial(self.query, node.right, demand))
                 return physical.Adaptive(node, below[0], fallback, self._budgets.pop(id(node), node.budget))
             case plan.Apply():
-                return self._apply(node, demand, below[0], below[1])
+                return lowered_apply(node, *below, is_read_whole=demand.is_whole and not self.is_interleaved)
             case plan.InitPlan():
                 return physical.InitPlan(node, below[0], below[1], node.function, node.outer)
             case plan.With(name=""):
@@ -226,7 +222,6 @@ class Lowering:
             left = physical.OneByOne(node.left, left)
         batched = cache(partial(batched_lookups, node, right, is_read_whole=demand.is_whole))
         hashed = cache(partial(hash_instead, node))
-        is_lateral = inputs(node.right) and lookup_of(node, with_keys=True, in_order=True) is None
         return physical.NestedLoop(
             node,
             left,
@@ -235,19 +230,7 @@ class Lowering:
             outer_columns(node.right),
             batched=_nothing if self.calls_writers else batched,
             hashed=hashed if demand.is_whole and not self.uses_routines else _nothing,
-            lateral=(None if self.calls_writers else self._later,) if is_lateral else None,
         )
-
-    def _later(self, node: plan.QueryNode) -> RowNode:
-        return Lowering(uses_routines=True).query(node, SOME_ROWS)
-
-    def _apply(self, node: plan.Apply, demand: Demand, source: RowNode, subquery: RowNode) -> RowNode:
-        has_effects = self.is_interleaved and is_volatile_plan(node.subquery)
-        if has_effects or (not demand.is_whole and locks_for_each_row(node)):
-            source = physical.OneByOne(node.input, source)
-        is_lazy, must_wait, repeatable = id(node) in self._lazy, self._lazy.pop(id(node), False), _is_repeatable(node)
-        may_batch = not self.calls_writers and repeatable and not must_wait
-        return physical.Apply(node, source, subquery, node, repeatable, is_lazy, self._later if may_batch else None)
 
 
 def _nothing() -> None:
@@ -274,7 +257,7 @@ def _projected(node: plan.Project, source: RowNode) -> RowNode:
         case physical.Compute(origin=plan.Filter(), values=None):
             return physical.Compute(node, source.input, source.condition, node.values)
     columns = node.input.columns
-    is_identity = node.values == tuple(map(ColumnValue, columns)) and not any(each.deferred for each in columns)
+    is_identity = node.values == tuple(map(ColumnValue, columns))
     return physical.Compute(node, source, None, None if is_identity else node.values)
 
 
@@ -283,16 +266,3 @@ def _keeps_table(node: plan.Join) -> bool:
     if node.kind is plan.JoinKind.FULL or not outer_columns(node) or outer_columns_of(key for _, key in node.keys):
         return False
     return not outer_columns(node.right) and not is_volatile_plan(node.right)
-
-
-def _is_repeatable(node: plan.Apply) -> bool:
-    """Whether the result of the sub-query can be reused for outer rows with equal values."""
-    if not (used := outer_columns(node.subquery)):
-        return True
-    source = node.input
-    while isinstance(source, plan.Apply):
-        source = source.input
-    has_new_row = not source.columns or not used.isdisjoint(node.input.columns)  # RETURNING has only outer columns.
-    if has_new_row and not all(each.runs_once for each in volatile_sources(node.subquery)):
-        return False
-    return not is_volatile_plan(node.subquery)

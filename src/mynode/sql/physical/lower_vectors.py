@@ -110,9 +110,6 @@ class _Part:
                 return physical.VectorNestedLoop(node, self.input(node.left, set(hashed.left)), partners, hashed)
             case plan.SetOperation():
                 return self._set_operation(node, wanted)
-            case plan.Apply():
-                result = self._rows(replace(node, input=plan.ValueRows(((),), ())), True)
-                return physical.VectorApply(node, self.input(node.input, wanted), result, node.column, wanted)
         unreachable("the node has a vector form")
 
     def _set_operation(self, node: plan.SetOperation, wanted: Set[PlanColumn]) -> VectorNode:

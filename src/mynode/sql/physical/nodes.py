@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Set
 from enum import Enum, auto
-from typing import Any, cast
+from typing import cast
 
 from msgspec.structs import astuple
 
@@ -341,14 +341,27 @@ class With(Node):
 
 
 class Apply(Node):
-    """See `plan.Apply`."""
+    """The dependent join; see `plan.Apply` and `execution.dependent_join`.
+
+    Attributes:
+        keys: the outer values of the sub-query.
+        outer: the ids of their columns. A sub-query that `is_flat` has only one, for its whole domain.
+        is_repeatable: a result can be used again for the same outer values.
+        has_effects: the sub-query or an operand is volatile.
+        reads_ahead: it takes many batches at once, because each run may read whole tables.
+    """
 
     input: RowNode
     subquery: RowNode
-    logical: plan.Apply
+    question: plan.Question
+    guard: Expression | None
+    keys: tuple[Expression, ...]
+    outer: tuple[int, ...]
+    is_flat: bool
     is_repeatable: bool
-    is_lazy: bool
-    lower: Callable[[plan.QueryNode], RowNode] | None
+    has_effects: bool
+    is_read_whole: bool
+    reads_ahead: bool
 
 
 class InitPlan(Node):
@@ -415,7 +428,6 @@ class NestedLoop(Node):
     outer: Set[PlanColumn]
     batched: Later[BatchedLookups | None]
     hashed: Later[HashInstead | None]
-    lateral: Any
 
 
 class ScanInstead(Frozen):
@@ -647,15 +659,6 @@ class VectorSetOperation(Node):
     is_distinct: bool
 
 
-class VectorApply(Node):
-    """Adds a column with the same value for all rows. `result` returns it, and runs when the first row arrives."""
-
-    input: VectorNode
-    result: RowNode
-    column: PlanColumn
-    wanted: Set[PlanColumn]
-
-
 type RowNode = (
     Scan
     | Append
@@ -707,5 +710,4 @@ type VectorNode = (
     | VectorHashJoin
     | VectorNestedLoop
     | VectorSetOperation
-    | VectorApply
 )

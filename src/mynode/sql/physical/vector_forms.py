@@ -27,10 +27,9 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.normalize.barriers import computes_keys
 from mynode.sql.optimizer.usable_paths import keys_of
 from mynode.sql.physical.kinds import kind_of
-from mynode.sql.physical.lazy_subqueries import lazy_below
 from mynode.sql.physical.lookups import lookup_of
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
-from mynode.sql.plan.parts import expressions, inputs, is_volatile_plan, looked_up, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, inputs, is_repeated, is_volatile_plan, looked_up, nodes
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, has_rows
 
@@ -49,7 +48,7 @@ KEPT_ROW_US: Final = 0.01
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 
-_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Apply, plan.Limit)
+_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
@@ -67,7 +66,7 @@ def begins_part(node: plan.QueryNode, *, is_read_whole: bool) -> bool:
     if not (sources := list(filter(_is_large_source, part)) or _fetching(node) or list(_paired(part))):
         return False
     has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, sources))
-    return has_work and (not outer_columns(node) or _aggregates_table(node)) and not is_volatile_plan(node)
+    return has_work and (not is_repeated(node) or _aggregates_table(node)) and not is_volatile_plan(node)
 
 
 def _is_large_source(node: plan.QueryNode) -> bool:
@@ -177,7 +176,7 @@ def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 
 
 def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
-    return inputs(node)[:1] if isinstance(node, (plan.LookupJoin, plan.Apply)) else inputs(node)
+    return inputs(node)[:1] if isinstance(node, plan.LookupJoin) else inputs(node)
 
 
 def has_vector_form(node: plan.QueryNode) -> bool:
@@ -194,8 +193,8 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return node.scanned > LARGE_ROWS
         case plan.Filter():
             return not node.kept or _tests_all_numbers(node)
-        case plan.Project():  # A vector would keep the pending calls of its sub-queries, so all would run.
-            return not any(lazy_below(node))
+        case plan.Project():
+            return True
         case plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
             return True
         case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
@@ -215,8 +214,6 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             most = estimated_rows(right) * (10 if any(kind_of(each.type) for each in node.columns) else 0.1)
             is_worth = isinstance(left, plan.Distinct) or estimated_rows(left) < most
             return is_worth and bool(node.columns)
-        case plan.Apply():
-            return not isinstance(node.question, plan.AnyMatch) and not outer_columns(node.subquery)
         case plan.Aggregation() if sorts_groups(node):
             return True
         case plan.Aggregation():
@@ -247,7 +244,7 @@ def sorts_groups(node: plan.Aggregation) -> bool:
     """Whether it sorts a large input instead of hashing it, because its states would keep many of the rows."""
     keeping = (call for call in node.aggregates if call.order or (node.keys and call.aggregate.keeps_values))
     is_large = any(call.aggregate.picks or _keeps_most(call.filter) for call in keeping)
-    return is_large and not node.more_keys and not any(each.deferred for each in node.input.columns)
+    return is_large and not node.more_keys
 
 
 def has_small_state(call: AggregateCall) -> bool:

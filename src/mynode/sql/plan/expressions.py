@@ -38,10 +38,8 @@ class PlanColumn:
     Attributes:
         source: the name or alias of its table; None for a computed column.
         nullable: False if it certainly holds no NULL.
-        deferred: it can hold a `Deferred` error, which is raised only if the value is used.
+        deferred: it is the result of a sub-query that only some rows need, as behind CASE; see `unnest.guards`.
         declared: its whole type, with modifiers and domain, if the binder knows more than `type`.
-        in_branch: it is deferred because of CASE, OR or the like. After a mere AND, or at the start of CASE or
-            COALESCE, its sub-query may become a join.
         origin: the table's column whose values it has, for PostgreSQL's clients.
     """
 
@@ -52,14 +50,11 @@ class PlanColumn:
     source: str | None = field(compare=False, default=None)
     deferred: bool = field(compare=False, default=False)
     declared: SqlType | None = field(compare=False, default=None)
-    in_branch: bool = field(compare=False, default=False)
     origin: Origin = field(compare=False, default=NO_ORIGIN)
 
     def called(self, name: str, source: str | None) -> PlanColumn:
         """The same column with other names. Each `SELECT *` passes here, and `replace` takes three times as long."""
-        return PlanColumn(
-            self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.in_branch, self.origin
-        )
+        return PlanColumn(self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.origin)
 
     @property
     def declared_type(self) -> SqlType:

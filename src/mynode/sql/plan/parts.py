@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from typing import assert_never
+from typing import Final, assert_never
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
@@ -22,6 +22,9 @@ from mynode.sql.plan.expressions import (
     outer_columns_of,
     walk,
 )
+
+WHOLE_DOMAIN: Final = "all outer values"
+"""The name of the column `rows` of a `plan.ForDomain` that `is_whole`."""
 
 
 def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
@@ -81,11 +84,15 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from (part for pair in pairs for part in pair)
             if condition is not None:
                 yield condition
-        case plan.Apply(question=plan.AnyMatch(operands)):
-            yield from operands
         case plan.WithScan(run=run) if run is not None:
             yield run
-        case plan.CatalogRows() | plan.Apply() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
+        case plan.Apply(question=question, guard=guard):
+            yield from () if guard is None else (guard,)
+            if isinstance(question, plan.ForDomain):
+                yield from question.keys
+                question = question.question
+            yield from question.operands if isinstance(question, plan.AnyMatch) else ()
+        case plan.CatalogRows() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
             return
         case plan.Recursion() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan() | plan.Adaptive():
             return
@@ -259,9 +266,17 @@ def outer_columns(node: plan.QueryNode) -> set[PlanColumn]:
     return outer
 
 
+def is_repeated(node: plan.QueryNode) -> bool:
+    """Whether the plan runs again and again, for new outer values. A domain that `is_whole` leads to few runs."""
+    outer = outer_columns(node)
+    return bool(outer) and not all(column.name == WHOLE_DOMAIN for column in outer)
+
+
 def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
     """The columns of the node that none of its inputs has."""
     match node:
+        case plan.Apply(question=plan.ForDomain(rows=rows)):
+            return node.column, rows
         case plan.Apply():
             return (node.column,)
         case plan.Windowed():

@@ -540,21 +540,60 @@ class Membership(Frozen):
     """For an `InitPlan`: a Python function that answers `x IN (SELECT ...)` for any `x`."""
 
 
-Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch | Membership
+class AllRows(Frozen):
+    """For a LATERAL that has at most `most` rows: the tuple of these rows; NULL if there is none."""
+
+    most: int
+
+
+FIRST_DOMAIN: Final = 16
+"""If a LIMIT may end the query, the first domain comes from so many outer rows."""
+
+
+class ForDomain(Frozen):
+    """The `question` for many outer rows in one run of a flattened sub-query; see `optimizer.unnest.push_domain`.
+
+    The domain has a row for each distinct combination of the `keys`: a number, and then these values. The first
+    column of the sub-query is the number to which a row belongs.
+
+    Attributes:
+        rows: the `OuterValue` of this column is the domain's rows, which a `FunctionRows` returns.
+        is_whole: all outer rows will be needed. So the domain is as large as memory allows, and runs are few.
+        planned: the sub-query is planned for a domain with so many rows.
+        values: about how many distinct outer values there are in all.
+    """
+
+    question: Question
+    keys: tuple[Expression, ...]
+    rows: PlanColumn
+    is_whole: bool
+    planned: int
+    values: float
+
+    def runs_for(self, outer_rows: float) -> float:
+        """The work for so many outer rows, as a multiple of that of the planned run."""
+        return max(1, min(outer_rows, self.values) / self.planned)
+
+
+Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch | Membership | AllRows | ForDomain
 """How the rows of a sub-query become one value."""
 
 
 @dataclass(frozen=True, slots=True)
 class Apply:
-    """The rows of the input with one more column: the result of a sub-query for this row.
+    """The dependent join: the rows of the input with one more column, the result of a sub-query for this row.
 
     In the sub-query, the columns of the input are `OuterValue`s. If it uses none of them, it runs only once.
+
+    Attributes:
+        guard: only the rows for which it is TRUE use the result, and the sub-query must not run for others.
     """
 
     input: QueryNode
     subquery: QueryNode
     question: Question
     column: PlanColumn
+    guard: Expression | None = None
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -650,6 +689,10 @@ class Recursion(Frozen):
 
 RETURNED_ROWS: Final = "returned_rows"
 """The function in `FunctionRows` for the rows of a `CommonChange`."""
+LATERAL_ROWS: Final = "lateral_rows"
+"""The function in a `FunctionRows` that unpacks the value of an `AllRows`."""
+DOMAIN_ROWS: Final = "domain_rows"
+"""The function in a `FunctionRows` that returns the domain of the `ForDomain` around it."""
 LAST_ROWS: Final = "last_rows"
 """The function in a `FunctionRows` that returns the last rows of the `Recursion` around it."""
 

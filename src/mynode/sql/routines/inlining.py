@@ -31,7 +31,6 @@ from mynode.sql.functions.records import ROW
 from mynode.sql.optimizer.comparisons import comparison
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
-from mynode.sql.optimizer.uncorrelate import uses
 from mynode.sql.plan.expressions import (
     Call,
     Case,
@@ -283,9 +282,11 @@ def _check_outer_values(query: plan.QueryNode, arguments: Sequence[Expression]) 
     outer = outer_columns_of(arguments)
     for node in nodes(query) if outer else ():
         for value in expressions(node) if isinstance(node, (plan.Filter, plan.Join, plan.Sort)) else ():
-            for part in (part for part in conjuncts(value) if uses(part, outer)):
+            for part in (part for part in conjuncts(value) if outer & outer_columns_of([part])):
                 test = comparison(part)
-                is_on_column = test is not None and columns_in(test.operand) and not uses(test.operand, outer)
+                is_on_column = (
+                    test is not None and columns_in(test.operand) and not outer & outer_columns_of([test.operand])
+                )
                 if test is None or not is_on_column or any(map(_cost, test.values)):
                     raise _NotInlinedError
 

@@ -101,7 +101,7 @@ def test_rows_that_nobody_asked_for_do_not_fail(value, results):
 
 
 @pytest.mark.parametrize("rows", [ROWS, 20_000], ids=["rows", "vectors"])
-def test_joined_arithmetic_fails_only_for_the_groups_that_are_used(database: SqlDatabase, rows: int) -> None:
+def test_arithmetic_fails_only_for_the_groups_that_are_used(database: SqlDatabase, rows: int) -> None:
     database.execute(f"CREATE TABLE v AS SELECT 1 AS k, 5 AS x FROM generate_series(1, {rows})")
     database.execute("INSERT INTO v VALUES (2, NULL), (-1, 0), (-2, 2000000000)")
     value = "(SELECT sum(10 / x) + count(x * x) FILTER (WHERE x > 0) FROM v WHERE k = t.c)"
@@ -115,8 +115,8 @@ def test_joined_arithmetic_fails_only_for_the_groups_that_are_used(database: Sql
 
 @pytest.mark.parametrize(("room", "runs"), [(2**25, 3_000), (10_000, 6_000)])
 def test_results_for_many_outer_values_are_kept_while_there_is_room(monkeypatch, room, runs):
-    monkeypatch.setattr("mynode.sql.execution.subqueries.KEPT_DIGESTS_BYTES", room)
-    query = "SELECT (SELECT max(n) FROM generate_series(g, g) n) FROM (SELECT n % 3000 FROM generate_series(1, 6000) n)"
+    monkeypatch.setattr("mynode.sql.execution.dependent_join.KEPT_DIGESTS_BYTES", room)
+    query = "SELECT (SELECT generate_series(g, g) LIMIT 1) FROM (SELECT n % 3000 FROM generate_series(1, 6000) n)"
     lines = [line for (line,) in SqlDatabase().rows(f"EXPLAIN (ANALYZE, COSTS OFF) {query} q (g)")]
     assert any(line.endswith(f"loops={runs})") for line in lines)
 

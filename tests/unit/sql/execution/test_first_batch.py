@@ -69,7 +69,8 @@ def test_and_guards_a_subquery(database):
 
 def test_a_guarded_subquery_that_cannot_fail_can_become_a_join(database):
     query = "SELECT id > 5 AND (SELECT count({}) FROM sale AS other WHERE other.note = sale.note) > 10 FROM sale"
-    assert "Join" not in str(database.rows(f"EXPLAIN {query.format('1 / shop')}"))
+    assert "Join" in str(database.rows(f"EXPLAIN {query.format('*')}"))
+    assert "Domain Scan" in str(database.rows(f"EXPLAIN {query.format('1 / shop')}"))
     assert database.rows(query.format("*")).count((True,)) == 985
 
 

@@ -12,10 +12,8 @@ from hypothesis import strategies as st
 from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError
-from mynode.base.sql_errors import CardinalityError
 from mynode.sql.execution import spool_blocks
 from mynode.sql.execution.context import Memory
-from mynode.sql.execution.runtime import Deferred
 from mynode.sql.execution.spool import Spool
 from mynode.values.compare import exact
 from mynode.values.datetimes import ZonedTime
@@ -80,12 +78,11 @@ def test_values_come_back_exactly(copies):
         2**70,
         "\U0001f600",
     )
-    other = (NAN, (math.nan,), Deferred(CardinalityError("two rows")))
+    other = (NAN, (math.nan,))
     with spilling(0), filled(Memory(), [row] * copies + [other] * copies) as spool:
         assert spool.spills
         assert (exact(spool[0]), list(map(type, spool[0]))) == (exact(row), list(map(type, row)))
-        assert spool[-1][:2] == (NAN, (math.nan,))  # equal only by identity
-        assert spool[-1][2].error.message == "two rows"
+        assert spool[-1] == (NAN, (math.nan,))  # equal only by identity
 
 
 def shown(rows):

@@ -56,7 +56,7 @@ def test_a_real_is_compared_with_doubles_as_in_a_scan():
     database.execute("CREATE INDEX ON t (r)")
     values = "SELECT r::float8 FROM t UNION ALL VALUES (0.1), (-0.3), (1e300), (-1e300), (1e-300), (-1e-300)"
     for operator in ("<", "<=", "=", ">=", ">"):
-        query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v) FROM ({values}) q (v)".format
+        query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v OFFSET 0) FROM ({values}) q (v)".format
         assert "Index Cond" in str(database.rows(f"EXPLAIN {query('r')}"))
         assert database.rows(query("r")) == database.rows(query("plain"))
 
@@ -107,7 +107,7 @@ def test_times_of_another_type_find_the_rows_of_a_scan(zone, day):
         database.execute("CREATE INDEX ON t (day DESC)")
         values = "SELECT at AT TIME ZONE 'UTC' FROM u UNION ALL VALUES ('0001-01-02Z'::timestamptz), ('9999-12-30Z')"
         for column, operator in product(("at", "day"), ("<", "=", ">=")):
-            query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v) FROM ({values}) q (v)".format
+            query = f"SELECT (SELECT count(*) FROM t WHERE {{}} {operator} v OFFSET 0) FROM ({values}) q (v)".format
             assert "Index Cond" in str(database.rows(f"EXPLAIN {query(column)}"))
             assert database.rows(query(column)) == database.rows(query(f"plain_{column}"))
         database.execute("ALTER TABLE t ADD zoned timestamptz, ADD plain_zoned timestamptz")
@@ -115,7 +115,7 @@ def test_times_of_another_type_find_the_rows_of_a_scan(zone, day):
         database.execute("CREATE INDEX ON t (zoned)")
         days = "SELECT day FROM t UNION VALUES ('0001-01-01'::date), ('9999-12-31') ORDER BY 1"
         for column, operator in product(("at", "zoned"), ("<", "<=", "=", ">=", ">")):
-            query = f"SELECT (SELECT count(*) FROM t WHERE {{}}::date {operator} v) FROM ({days}) q (v)".format
+            query = f"SELECT (SELECT count(*) FROM t WHERE {{}}::date {operator} v OFFSET 0) FROM ({days}) q (v)".format
             assert "Index Cond" in str(database.rows(f"EXPLAIN {query(column)}"))
             assert database.rows(query(column)) == database.rows(query(f"plain_{column}"))
 

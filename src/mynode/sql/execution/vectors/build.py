@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Set
-from functools import cache
 from itertools import chain
 from typing import TYPE_CHECKING, assert_never
 
@@ -18,7 +17,7 @@ from mynode.sql.execution.key_ranges import ranges_of
 from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.sort import rows_wanted
 from mynode.sql.execution.vectors import lookups
-from mynode.sql.execution.vectors.columns import Batch, Objects, Vectors, enlarged, repeated
+from mynode.sql.execution.vectors.columns import Batch, Vectors, enlarged
 from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.hashed_groups import HashedAggregation
@@ -135,8 +134,6 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
             if node.operator is plan.SetOperator.UNION:
                 return lambda context: (batch for side in (left, right) for batch in side(context))
             return counted(node, left, right)
-        case physical.VectorApply():
-            return _with_result(node, _built(node.input, builder), builder.query(node.result))
     assert_never(node)
 
 
@@ -157,15 +154,6 @@ def _with_scan(node: physical.WithScan, wanted: Set[PlanColumn]) -> Vectors:
         if vectors is None:
             return from_rows(rows(context), node.columns, wanted)
         return _renamed(vectors(context), own)
-
-    return run
-
-
-def _with_result(node: physical.VectorApply, source: Vectors, once: Batches) -> Vectors:
-    def run(context: ExecutionContext) -> Iterator[Batch]:
-        result = cache(lambda: Objects.of([value for rows in once(context) for (value,) in rows]))
-        for batch in source(context):
-            yield batch.beside({node.column.id: repeated(result(), len(batch))}, _ids(node.wanted))
 
     return run
 

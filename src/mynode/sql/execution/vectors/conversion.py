@@ -10,7 +10,7 @@ import numpy as np
 
 from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, Objects, portions, vector_of
+from mynode.sql.execution.vectors.columns import PYTHON_ROWS, Batch, portions, vector_of
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
@@ -38,7 +38,7 @@ def from_rows(batches: Iterable[list[Row]], columns: Sequence[PlanColumn], wante
 
     def batch_of(rows: list[Row]) -> Batch:
         lists = [(column, [row[at] for row in rows]) for at, column in enumerate(columns) if column in wanted]
-        vectors = {each.id: Objects.of(v) if each.deferred else vector_of(v, each.type) for each, v in lists}
+        vectors = {each.id: vector_of(v, each.type) for each, v in lists}
         return Batch(len(rows), vectors)
 
     waiting: list[Row] = []

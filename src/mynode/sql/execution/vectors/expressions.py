@@ -42,14 +42,12 @@ from mynode.sql.execution.vectors.columns import (
     as_numbers,
     as_objects,
     concatenated,
-    only_nulls,
     portions,
     repeated,
     vector_of,
 )
 from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.keys import same_values
-from mynode.sql.functions.attempts import is_attempt
 from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.sql.plan.expressions import (
     And,
@@ -211,7 +209,7 @@ def _over_operands(expression: Expression) -> tuple[Expression, Callable[[Batch,
 
 def _is_for_python(expression: Expression) -> bool:
     columns = columns_in(expression)
-    if len(columns) > 1 or any(kind_of(column.type) is not None and not column.deferred for column in columns):
+    if len(columns) > 1 or any(kind_of(column.type) is not None for column in columns):
         return False
     return not columns or not any(map(documents.member_in, walk(expression)))
 
@@ -221,11 +219,8 @@ def _is_for_python(expression: Expression) -> bool:
 
 def _value(expression: Expression) -> Evaluate:
     match expression:
-        case ColumnValue(column) if not column.deferred:
+        case ColumnValue(column):
             return lambda batch, _: batch[column.id]
-        case Call(function, (attempted,)) if is_attempt(function):
-            value = _value(attempted)  # After an error, the code for rows takes over.
-            return value if function.name == "or_null" else lambda *given: only_nulls(len(value(*given)))
         case _ if not columns_in(expression):
             operand = _operand(expression)
             return lambda batch, context: repeated(operand(batch, context), len(batch))

@@ -102,7 +102,7 @@ class Sort:
         self._keys: dict[int, Key] = {}
         """By the ids of their vectors. A column of the result is not held twice."""
         for ordinal, key in enumerate(map(Key.of, keys)):
-            own = key.value.column.id if isinstance(key.value, ColumnValue) and not key.value.column.deferred else None
+            own = key.value.column.id if isinstance(key.value, ColumnValue) else None
             self._keys.setdefault(own if own is not None and own in self._wanted else FIRST_KEY - ordinal, key)
         first = next(iter(self._keys))
         computed = {id_: key.value for id_, key in self._keys.items() if id_ not in self._wanted}

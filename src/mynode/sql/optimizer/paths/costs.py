@@ -296,6 +296,9 @@ def lookup_join_cost(left: Cost, kind: plan.JoinKind, lookup: plan.QueryNode, ro
 def _apply_cost(left: Cost, node: plan.Apply) -> Cost:
     subquery = cost_of(node.subquery)
     each = subquery.until(fraction_of(1, subquery.rows)) if isinstance(node.question, plan.AnyRow) else subquery.total
+    if isinstance(domain := node.question, plan.ForDomain):
+        first = left.total if domain.is_whole else left.startup
+        return Cost(first + each, left.total + each * domain.runs_for(left.rows) + left.rows * _ASKED, left.rows)
     if outer_columns(node.subquery):
         return left.plus(left.rows * (_ASKED + each + _LOCKED * locks_for_each_row(node)), left.rows)
     return Cost(left.startup + each, left.total + each + left.rows * _ASKED, left.rows)

@@ -97,8 +97,7 @@ def _can_move(node: plan.QueryNode) -> bool:
         case plan.LookupJoin(right=each) | plan.Apply(subquery=each) if plan_is_volatile(each):
             return False
         case plan.Join() | plan.LookupJoin() | plan.Apply() | plan.Filter():
-            is_lazy = isinstance(node, (plan.Apply, plan.Filter)) and any(column.deferred for column in node.columns)
-            return not is_lazy and not any(map(is_volatile, expressions(node)))
+            return not any(map(is_volatile, expressions(node)))
     return False
 
 

@@ -61,7 +61,7 @@ from mynode.sql.plan.expressions import (
     conjuncts,
     substitute,
 )
-from mynode.sql.plan.parts import below_filter, filter_conditions, inputs, nodes, outer_columns
+from mynode.sql.plan.parts import below_filter, filter_conditions, inputs, is_repeated, nodes, outer_columns
 
 type _Way = tuple[Cost, Callable[[], plan.QueryNode]]
 """The cost of a join, and a function that makes its plan. Most ways lose, and are never made."""
@@ -175,7 +175,7 @@ class _Joins:
         self.orders = JoinOrders(graph, sum(cost_of(each.best()).total for each in self._sets.values()))
         self._lookups: dict[tuple[int, ...], tuple[plan.QueryNode, float] | None] = {}
         joined = (at for at, each in enumerate(graph.inputs) if each.step is None or isinstance(each.step, plan.Join))
-        self._varying = sum(1 << number for number in joined if outer_columns(graph.inputs[number].node))
+        self._varying = sum(1 << number for number in joined if is_repeated(graph.inputs[number].node))
         """The inputs that depend on an outer row."""
 
     def relation(self, joined: int) -> Relation:

@@ -213,13 +213,7 @@ def _below_projection(node: plan.Project, goal: Goal) -> Goal | None:
     uses = Counter(part.column for key in goal.order for part in walk(key.value) if isinstance(part, ColumnValue))
     if any(uses[column] > 1 and children(value) for column, value in zip(node.columns, node.values, strict=True)):
         return None
-    below = goal.mapped(partial(replaced, columns=node.columns, by=node.values))
-    is_lazy = any(column.deferred for column in node.input.columns)
-    return (
-        None
-        if is_lazy and not all(isinstance(value, ColumnValue) and not value.column.deferred for value in below.values())
-        else below
-    )
+    return goal.mapped(partial(replaced, columns=node.columns, by=node.values))
 
 
 def _begins_with(order: Order, start: Order) -> bool:

@@ -1,0 +1,163 @@
+"""The stage that unnests sub-queries, after "Unnesting Arbitrary Queries" (Neumann and Kemper, 2015).
+
+The binder leaves a dependent join for each sub-query (`plan.Apply`), and for each LATERAL (`plan.LookupJoin`). Its
+right side uses the left row, so it would have to run once for each. It takes the first of these forms that fits:
+
+| form                 | if the sub-query                                           | module        |
+|----------------------|------------------------------------------------------------|---------------|
+| semi or anti join    | is a whole condition, and its correlation can be pulled up | `joins`       |
+| a value, or InitPlan | does not use the row                                       | `init_plans`  |
+| left join            | is needed for most of its keys, and cannot fail            | `joins`       |
+| join with the domain | has no effects, and no index lets a single run stop early  | `push_domain` |
+| loop                 | is any other                                               |               |
+
+Invariants:
+
+- A sub-query with effects runs exactly for the rows whose expressions reach it (`guards`).
+- No form can fail for an outer value that nobody asked for, or for a row that the correlation rejects (`pull_up`).
+- Afterwards, each column of a row has a value. Nothing waits to be computed.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from typing import Final
+
+from mynode.relation.paths import access_paths
+from mynode.sql import plan
+from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.prune_columns import prune_columns
+from mynode.sql.optimizer.normalize.rules import normalize
+from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
+from mynode.sql.optimizer.selectivity import origin
+from mynode.sql.optimizer.single_rows import is_unique
+from mynode.sql.optimizer.unnest import joins, laterals
+from mynode.sql.optimizer.unnest.init_plans import with_guards_and_init_plans
+from mynode.sql.optimizer.unnest.pull_up import existence
+from mynode.sql.optimizer.unnest.push_domain import with_domain
+from mynode.sql.plan.effects import node_can_fail_for_some_rows, plan_is_volatile
+from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of
+from mynode.sql.plan.parts import expressions, inputs, nodes, outer_columns, table_scans
+
+_FEW_ROWS: Final = 200
+"""A left join gains nothing for so few outer rows."""
+_MOST_KEYS: Final = 0.2
+"""If the domain has this share of the sub-query's keys, joining it in costs more than it saves."""
+_ROWS_PER_RUN: Final = 20
+"""A run that stops at its first row takes as long as grouping so many rows."""
+
+type _Paged = frozenset[PlanColumn] | None
+"""None if all rows of a node are read. Below a LIMIT, the columns that it sorts by, which all rows need anyway."""
+
+
+def unnest(top: plan.QueryNode, without: object = None) -> plan.QueryNode:
+    """The normalized query, with each dependent join in its final form. Tests can leave out a rule of `normalize`."""
+    if not any(isinstance(node, (plan.Apply, plan.LookupJoin)) for node in nodes(top)):
+        return top
+    if without is not prune_columns and any(
+        isinstance(each, plan.Apply) and each.column.deferred for each in nodes(top)
+    ):
+        top = prune_columns(top)  # A condition may have taken the value from a view, whose own use would need all rows.
+    simple = with_guards_and_init_plans(rewrite_query(joins.with_semi_joins(top), laterals.as_join, joins.below_join))
+    simple = top if simple is top else normalize(simple, without)
+    final = _unnested(simple, runs_once=not outer_columns(simple))
+    return simple if final is simple else normalize(final, without)
+
+
+def _unnested(top: plan.QueryNode, *, runs_once: bool) -> plan.QueryNode:
+    """Chooses the forms from the outermost sub-query inwards, because a domain also reaches into nested ones."""
+    downwards: list[tuple[plan.QueryNode, _Paged]] = [(top, None)]
+    for node, paged in downwards:  # The list grows during the loop, because chains can be too deep for recursion.
+        is_dependent = isinstance(node, (plan.Apply, plan.LookupJoin, plan.InitPlan, plan.Recursion))
+        downwards += ((below, _paged_below(node, paged)) for below in inputs(node)[: 1 if is_dependent else None])
+    changed: dict[int, plan.QueryNode] = {}
+    for node, paged in reversed(downwards):
+        new = change_inputs(node, lambda below: changed.get(id(below), below))
+        chosen = partial(_chosen, paged=paged, runs_once=runs_once)
+        match new:
+            case plan.Apply():
+                new = chosen(new)
+            case plan.LookupJoin() if not is_unique(new.left) and (joined := laterals.as_apply(new, chosen)):
+                new = joined
+            case plan.LookupJoin() | plan.Recursion():
+                right = _unnested(new.right, runs_once=False)
+                new = new if right is new.right else replace(new, right=right)
+            case plan.InitPlan():
+                new = replace(new, result=_unnested(new.result, runs_once=not new.outer))
+        changed[id(node)] = new
+    return changed[id(top)]
+
+
+def _paged_below(node: plan.QueryNode, paged: _Paged) -> _Paged:
+    match node:
+        case plan.Limit() | plan.TiedLimit() if node.limit is not None:
+            return frozenset()
+        case plan.Aggregation():
+            return None
+        case plan.Sort() if paged is not None:
+            return frozenset(columns_of(expressions(node)))
+        case plan.Project() if paged:
+            return frozenset(
+                columns_of(value for value, column in zip(node.values, node.columns, strict=True) if column in paged)
+            )
+    return paged
+
+
+def _chosen(node: plan.Apply, paged: _Paged, *, runs_once: bool) -> plan.QueryNode:
+    """The final form of one dependent join, whose input has its own already."""
+    outer = outer_columns(node.subquery)
+    keys = tuple(column for column in node.input.columns if column in outer)
+    if keys and not is_unique(node.input) and not plan_is_volatile(node.subquery):
+        if (computed := laterals.as_value(node)) is not None:
+            return computed
+        stops_early = any(map(_may_stop_early, nodes(node.subquery)))
+        asking, values = (
+            plan.Filter(node.input, node.guard) if node.guard else node.input,
+            tuple(map(ColumnValue, keys)),
+        )
+        count = estimated_rows(plan.Distinct(plan.Project(asking, values, tuple(map(column_for, values)))))
+        may_widen = runs_once and estimated_rows(asking) > _FEW_ROWS
+        is_whole = runs_once and (paged is None or node.column in paged) and not plan_is_volatile(node.input)
+        joined = _for_all_keys(node, count, stops_early=stops_early) if may_widen else None
+        if joined is not None and (is_whole or not node_can_fail_for_some_rows(joined)):  # as in `6 / count(*)`
+            return joined
+        stops_early |= isinstance(node.question, plan.AnyRow) and count < plan.FIRST_DOMAIN
+        if not stops_early and (flat := with_domain(node, count, is_whole=is_whole)) is not None:
+            return replace(flat, subquery=_unnested(flat.subquery, runs_once=is_whole))
+    is_test = isinstance(node.question, plan.AnyRow) and not plan_is_volatile(node.subquery)
+    subquery = plan.Project(existence(node.subquery), (), ()) if is_test else node.subquery
+    return replace(node, subquery=_unnested(subquery, runs_once=not outer and not is_test))
+
+
+def _for_all_keys(node: plan.Apply, count: float, *, stops_early: bool) -> plan.QueryNode | None:
+    """The left join, if the domain with its `count` values would hardly narrow the sub-query."""
+    if (found := joins.as_left_join(node)) is None:
+        return None
+    joined, groups = found
+    scanned = max(map(estimated_rows, table_scans(groups)), default=0)
+    if (stops_early or isinstance(node.question, plan.AnyRow)) and count * _ROWS_PER_RUN < scanned:
+        return None
+    return joined if count >= _MOST_KEYS * estimated_rows(groups) else None
+
+
+def _may_stop_early(node: plan.QueryNode) -> bool:
+    """Whether a single run may read only the first few rows of an index, where a join would read all partners."""
+    match node:
+        case plan.Limit(rows, limit) if limit is not None and outer_columns(rows) and not is_unique(rows):
+            while isinstance(rows, (plan.Project, plan.Apply)):
+                rows = rows.input
+            return not isinstance(rows, plan.Sort) or _is_indexed(rows.keys[0].value, rows.input)
+        case plan.Aggregation(rows, (), (_, *_) as calls) if outer_columns(rows):
+            extremes = [call.argument for call in calls if call.aggregate.name in ("min", "max") and call.argument]
+            return len(extremes) == len(calls) and all(_is_indexed(each, rows) for each in extremes)
+    return False
+
+
+def _is_indexed(value: Expression, rows: plan.QueryNode) -> bool:
+    """Whether an index may have the order of the value. When in doubt, it has."""
+    if (found := origin(value, (rows,))) is None:
+        return isinstance(value, ColumnValue) or any(scan.computed for scan in table_scans(rows))
+    scan, ordinal = found
+    paths = (*access_paths(scan.table), *(each.path for each in scan.computed))
+    return any(column.ordinal == ordinal for path in paths for column in path.columns)
