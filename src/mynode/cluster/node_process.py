@@ -48,6 +48,8 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     """
     configure_logging(config.log_level, config.log_format)
     import_everything()
+    if config.cert_file is not None:
+        import_module("cryptography.x509")  # for logins by password
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)

@@ -16,12 +16,13 @@ from contextlib import contextmanager
 from pathlib import Path
 
 from mynode.base.process.exit_codes import EXIT_FAILED
-from mynode.cluster.node_process import collect_garbage_rarely, run_node_process
+from mynode.cluster.node_process import collect_garbage_rarely, import_everything, run_node_process
 from mynode.config import NodeConfig, load_config
 
 
 def main(config: NodeConfig) -> None:
     """Follow standard input until it ends."""
+    import_everything()
     collect_garbage_rarely()
     is_wanted = sys.stdin.readline()
     while is_wanted:
