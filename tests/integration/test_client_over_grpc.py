@@ -10,7 +10,6 @@ import trio
 
 import mynode.trio
 from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus
-from mynode.actors.rpc_front import no_roles
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
@@ -21,6 +20,7 @@ from mynode.relation.roles import Roles
 from mynode.rpc.bridge import open_bridge
 from mynode.session.api import KnownMembers, SessionRequest, StatementReply
 from tests.support.fake_nodes import FakeCluster, FakeNode, FakeStream
+from tests.support.ports import no_roles
 
 
 class FakeConnection:

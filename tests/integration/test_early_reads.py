@@ -158,7 +158,7 @@ async def test_queries_that_time_out_do_not_pile_up(sessions, runs, autojump_clo
             assert await crowd.run(requests) == ["57P03"] * sessions
         await trio.sleep(1)
         assert not crowd.node._raft._readers
-        assert not crowd.node.front._waits._readers
+        assert not crowd.node._front._waits._readers
         crowd.cluster.network.heal()
         assert await crowd.both(COUNT) == [[(0,)]] * 2
 

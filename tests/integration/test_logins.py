@@ -19,7 +19,6 @@ from structlog.testing import capture_logs
 
 from mynode.actors.plumbing import logins
 from mynode.actors.plumbing.logins import Authentication, Caller
-from mynode.actors.rpc_front import no_roles
 from mynode.base.address import Address
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.security.access import parse_target
@@ -33,7 +32,7 @@ from mynode.rpc.operator import ask_transfer
 from mynode.rpc.watch import open_reports
 from mynode.trio import connect
 from tests.support.grpc import IndependentClient, make, serving
-from tests.support.ports import ScriptedNode
+from tests.support.ports import ScriptedNode, no_roles
 from tests.support.postgres_clients import in_thread
 
 

@@ -80,7 +80,7 @@ async def connect(nursery):
 @pytest.mark.parametrize("sent", [SERIES, PIPELINE], ids=["series", "pipeline"])
 async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clock, connect, sent):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
-        front = cluster.nodes[user.node].front
+        front = cluster.nodes[user.node]._front
         client, queue = await connect(server_on(cluster, user.node, nursery)), front._queue
 
         def refuse_commit(connection, request, nursery):

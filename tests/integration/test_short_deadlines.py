@@ -29,7 +29,7 @@ async def test_a_stored_timeout_holds_for_the_first_statement_on_a_node_that_lag
         await crowd.script(0, f"BEGIN; {UPDATE}")
         crowd.isolate()
         await crowd.other.execute("ALTER ROLE mynode SET statement_timeout = '1s'")
-        floor = crowd.cluster.nodes[await crowd.cluster.leader()].front._services.access.newest_view.version
+        floor = crowd.cluster.nodes[await crowd.cluster.leader()].newest_view.value.version
         began = trio.current_time()
         crowd.connection.submit([replace(crowd.request(7, UPDATE), floor=floor)])
         await trio.sleep(0.01)

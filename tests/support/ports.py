@@ -18,7 +18,6 @@ from mynode.actors.plumbing.ports import (
     Refuse,
     SentMessages,
 )
-from mynode.actors.rpc_front import no_roles
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError, OperationRefusedError, QueryCanceledError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
@@ -28,7 +27,7 @@ from mynode.base.remote_errors import error_from_wire
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
-from mynode.relation.roles import Roles
+from mynode.relation.roles import ALWAYS, Roles
 from mynode.session.api import (
     CancelRequest,
     CloseRequest,
@@ -74,6 +73,11 @@ STATUS = NodeStatus(
         PeerStatus(3, Address("::1", 9603), 0, 101, "probe", None),
     ),
 )
+
+
+async def no_roles(_):
+    """The roles of a new cluster."""
+    return {role.name: role for role in ALWAYS}
 
 
 class ScriptedConnection:

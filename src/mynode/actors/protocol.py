@@ -20,8 +20,9 @@ log_store or checkpointer is full, it keeps the message. A `Reply` always has ro
 not be lost use the reserve of an inbox; see `mailbox.Inbox`.
 
 A message hands over whatever is mutable in it: the sender does not use it again. The exceptions are the `Reply` in a
-request, which is answered at most once, and the `Interruption` of a statement. When raft, locks or state_machine ends,
-it answers its open requests and those in its inbox with an error. Whoever asks another node has a time limit.
+request, which is answered at most once, the `Interruption` of a statement, and `GatheredControls`. When raft, locks or
+state_machine ends, it answers its open requests and those in its inbox with an error.
+Whoever asks another node has a time limit.
 """
 
 from __future__ import annotations
@@ -536,6 +537,20 @@ class SubmitEach(Frozen):
     statements: Sequence[tuple[Connection, StatementRequest]]
 
 
+class GatheredControls(Frozen):
+    """Requests to cancel or close that found the inbox full. More may join until rpc_front empties the list."""
+
+    connection: Connection
+    requests: list[SessionRequest]
+
+
+class EndSessions(Frozen):
+    """The node is stopping: end each session after its transaction, or `at_once`. Then set `done`."""
+
+    at_once: bool
+    done: trio.Event
+
+
 class Disconnect(Frozen):
     """The connection has ended, so its sessions end."""
 
@@ -559,6 +574,8 @@ class WakeSession(Frozen):
 FrontMessage: TypeAlias = (
     Submit
     | SubmitEach
+    | GatheredControls
+    | EndSessions
     | Disconnect
     | SessionBack
     | WakeSession

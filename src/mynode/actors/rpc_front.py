@@ -20,7 +20,7 @@ likely to be it, and once more if it was not:
 from __future__ import annotations
 
 from collections import defaultdict, deque
-from collections.abc import Awaitable, Callable, Generator, Mapping, Sequence
+from collections.abc import Callable, Generator, Mapping
 from contextlib import closing
 from dataclasses import dataclass, field
 from math import inf
@@ -28,17 +28,18 @@ from typing import Any, Final, Protocol, TypeAlias, assert_never
 
 import trio
 from msgspec import Struct
-from trio_util import AsyncValue
 
-from mynode.actors.plumbing.connection import Connection, FrontConnection
+from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
-from mynode.actors.plumbing.ports import ClientConnection, Diverted
+from mynode.actors.plumbing.ports import Diverted
+from mynode.actors.plumbing.published import Published
 from mynode.actors.plumbing.short_waits import SHARED, Guess, ShortWaits
 from mynode.actors.protocol import (
-    FRONT_REQUESTS,
     Disconnect,
+    EndSessions,
     FrontMessage,
+    GatheredControls,
     LinkBroken,
     NewLeader,
     RunAlone,
@@ -49,19 +50,16 @@ from mynode.actors.protocol import (
     WakeUp,
 )
 from mynode.actors.sql_session import Services, run_session
-from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, ShuttingDownError
+from mynode.base.errors import MyNodeError, NodeBusyError, ShuttingDownError
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX, SHORT_ROWS_BYTES
 from mynode.base.pausing import Overrun, each_in_turn, paced
 from mynode.base.sql_errors import InFailedTransactionError
 from mynode.mvcc.view import ReadView
-from mynode.relation.roles import ALWAYS, SUPERUSER, Roles
 from mynode.session.api import (
     CancelRequest,
     CloseRequest,
-    KnownMembers,
-    SessionRequest,
     StatementReply,
     StatementRequest,
 )
@@ -81,14 +79,6 @@ class MakeSession(Protocol):
     def __call__(self, session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
         """Create a session that replies on `connection`. For `wake`, see `OpenSession`."""
         ...
-
-
-LoadRoles: TypeAlias = Callable[[bool], Awaitable[Roles]]
-
-
-async def no_roles(_: bool) -> Roles:
-    """The roles of a new cluster."""
-    return {role.name: role for role in ALWAYS}
 
 
 @dataclass(slots=True, eq=False)
@@ -172,6 +162,7 @@ class RpcFrontActor:
     one. A pipelined statement, sent before the previous one was answered, runs only if the previous one succeeded.
 
     Args:
+        session_count: where it publishes the number of open sessions.
         refusal: returns an error if clients should use other nodes. Sessions in a transaction may finish it.
 
     Invariants: there are at most `MAX_SESSIONS` slots. A session runs one statement at a time, and each statement gets
@@ -185,24 +176,14 @@ class RpcFrontActor:
         waits: ShortWaits[Waiter],
         query_runner: Callable[[ReadView], QueryRunner],
         make_session: MakeSession,
-        is_ready: Callable[[], bool],
-        members: AsyncValue[KnownMembers],
+        session_count: Published[int],
         refusal: Callable[[], MyNodeError | None] = lambda: None,
-        load_roles: LoadRoles = no_roles,
-        user_id: Callable[[str], int | None] = lambda _: None,
     ) -> None:
-        self._load_roles = load_roles
-        self._user_id = user_id
         self._services = services
         self._inbox = services.front
         self._alarms = services.alarms
         self._waits = waits
-        self._members = members
-        self._followers: set[Connection] = set()
-        self._controls: dict[Connection, list[SessionRequest]] = {}
-        """See `_submit`. A client would not send them again."""
         self._make_session = make_session
-        self._is_ready = is_ready
         self._refusal = refusal
         self._slots: dict[Connection, dict[SessionId, _Slot]] = {}
         self._startable: list[_Slot] = []
@@ -217,89 +198,11 @@ class RpcFrontActor:
         self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
         """Replies that leave together, before this actor waits or refuses a statement."""
         self._now: Callable[[], float] = trio.current_time
-        self._count = 0
-        self._idle = trio.Event()
+        self._count = session_count
+        self._ending: list[trio.Event] = []
+        """Of the `EndSessions` that wait for the last session to end."""
         self._draining = False
         self._stopping = False
-
-    # --- for transports and the node ----------------------------------------------------------------------------------
-
-    @property
-    def session_count(self) -> int:
-        """The number of open sessions."""
-        return self._count
-
-    async def roles(self, *, fresh: bool) -> Roles:
-        """See `SessionPort.roles`."""
-        return await self._load_roles(fresh)
-
-    def connect(self, user: str = SUPERUSER, *, with_members: bool = False) -> FrontConnection:
-        """A new client connection; see `SessionPort.connect`.
-
-        Raises:
-            ShuttingDownError: the node is stopping.
-            NoQuorumError: the node is still joining the cluster, and may be far behind.
-        """
-        if self._draining or self._stopping:
-            raise ShuttingDownError.of_node()
-        if not self._is_ready():
-            raise NoQuorumError("this node has not joined the cluster yet", hint="Use another node.")
-        connection = FrontConnection(self._submit, self._closed, user)
-        if user != SUPERUSER:
-            connection.user_id = self._user_id(user)
-        if with_members:
-            self._followers.add(connection)
-            connection.tell(self._members.value)
-        return connection
-
-    def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
-        """If the inbox is full, the connection's requests to cancel or close gather in one further message."""
-        if self._inbox.offer(Submit(connection, requests)):
-            return ()
-        if controls := [request for request in requests if not isinstance(request, StatementRequest)]:
-            if connection not in self._controls:
-                self._inbox.post(Submit(connection, self._controls.setdefault(connection, [])))
-            gathered = self._controls[connection]
-            gathered += controls[: FRONT_REQUESTS - len(gathered)]
-        return requests
-
-    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
-        """See `SessionPort.submit_each`. The connections bound the number of such messages."""
-        ours = [(connection, request) for connection, request in statements if isinstance(connection, FrontConnection)]
-        invariant(len(ours) == len(statements), "all connections come from `connect`")
-        if not self._inbox.post(SubmitEach(ours)):
-            for connection, request in ours:
-                connection.refuse(request, ShuttingDownError.of_node())
-
-    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
-        """See `SessionPort.cancel_elsewhere`."""
-        await self._services.cluster.cancel_elsewhere(pid, secret)
-
-    def _closed(self, connection: Connection) -> None:
-        self._followers.discard(connection)
-        self._inbox.post(Disconnect(connection))
-
-    async def drain(self) -> None:
-        """Accept no new work, and return when all sessions have ended.
-
-        A session ends as soon as it runs no statement and has no open transaction. New statements outside a transaction
-        are refused, so that clients send them to another node.
-        """
-        self._draining = True
-        await self._all_ended()
-
-    async def stop(self) -> None:
-        """Refuse new requests, cancel running statements, and return when each has its final reply in the queue."""
-        self._stopping = True
-        await self._all_ended()
-        for connection in self._slots:
-            connection.shut()
-
-    async def _all_ended(self) -> None:
-        if self._idle.is_set():
-            self._idle = trio.Event()
-        if self._inbox.post(WakeUp()):
-            await self._idle.wait()
 
     # --- the loop -----------------------------------------------------------------------------------------------------
 
@@ -307,7 +210,6 @@ class RpcFrontActor:
         """Run the actor until it is cancelled. No variable here may hold a view; see `Inbox.drain`."""
         waits, self._now = self._waits, trio.lowlevel.current_clock().current_time
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(self._tell_members)
             try:
                 while True:
                     self._handle_all(await (self._look_again() if waits.looks_again else self._inbox.drain()), nursery)
@@ -321,8 +223,8 @@ class RpcFrontActor:
                         self._services.scheduler.note_short_work(self._now(), is_unfinished=is_unfinished)
                     self._send_replies()
                     self._alarms.set(self._wake_up, min(self._deadline, waits.deadline))
-                    if not self._count and (self._draining or self._stopping):
-                        self._idle.set()
+                    if self._ending and not self._count.value:
+                        self._confirm_end()
             finally:
                 self._inbox.close()
                 self._alarms.clear(self._wake_up)
@@ -331,10 +233,11 @@ class RpcFrontActor:
                 while self._batches:
                     self._batches.popitem()[0].drop_runs()
 
-    async def _tell_members(self) -> None:
-        async for members in self._members.eventual_values():
-            for connection in self._followers:
-                connection.tell(members)
+    def _confirm_end(self) -> None:
+        for connection in self._slots if self._stopping else ():
+            connection.shut()
+        while self._ending:
+            self._ending.pop().set()
 
     async def _look_again(self) -> list[FrontMessage]:
         """Take the messages after the sockets have been read once more. Trio runs the tasks of a turn in any order."""
@@ -351,7 +254,6 @@ class RpcFrontActor:
     def _handle_all(self, messages: list[FrontMessage], nursery: trio.Nursery) -> None:
         for message in messages:
             self._handle(message, nursery)
-        self._controls.clear()
 
     def _handle(self, message: FrontMessage, nursery: trio.Nursery) -> None:
         match message:
@@ -364,6 +266,13 @@ class RpcFrontActor:
                         self._queue(message.connection, request, nursery)
                     else:
                         self._control(message.connection, request)
+            case GatheredControls(connection, requests):
+                self._handle(Submit(connection, tuple(requests)), nursery)
+                requests.clear()
+            case EndSessions(at_once, done):
+                self._draining, self._stopping = True, self._stopping or at_once
+                self._ending.append(done)
+                self._handle(WakeUp(), nursery)
             case Forwarded():
                 self._waits.take(message)
             case BatchAnswers():
@@ -385,7 +294,7 @@ class RpcFrontActor:
                 self._waits.give_up(now := self._now())
                 if now >= self._deadline:
                     self._look_at_deadlines(now)
-                for each in self._all_slots() if self._draining or self._stopping else ():
+                for each in self._all_slots() if self._draining else ():
                     if self._stopping:
                         self._close(each, ShuttingDownError.of_node())
                     self._startable.append(each)
@@ -418,7 +327,7 @@ class RpcFrontActor:
             self._startable.append(slot)
         elif slot is not None:
             self._refuse(connection, request, _busy("the session has too many statements waiting"))
-        elif self._count >= MAX_SESSIONS:
+        elif self._count.value >= MAX_SESSIONS:
             self._refuse(connection, request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
         else:
             self._open(nursery, connection, request.session_id)
@@ -455,7 +364,7 @@ class RpcFrontActor:
         slot = _Slot(session_id, connection, Inbox(1), wake, session)
         session.session.observed(lambda: trio.current_time() - session.activity.started, cancel)
         self._slots.setdefault(connection, {})[session_id] = slot
-        self._count += 1
+        self._count.value += 1
         nursery.start_soon(run_session, slot.task, self._services)
 
     def _close(self, slot: _Slot, why: MyNodeError) -> None:
@@ -473,7 +382,7 @@ class RpcFrontActor:
         slot.has_ended = True
         slot.task.close()
         self._alarms.clear(slot.wake)
-        self._count -= 1
+        self._count.value -= 1
         slot.session.close()
 
     def _wake(self, slot: _Slot) -> None:

@@ -89,10 +89,11 @@ from mynode.actors.protocol import (
     WakeUp,
 )
 from mynode.actors.raft import RaftActor
-from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.rpc_front import MakeSession, RpcFrontActor
 from mynode.actors.shared.alarms import Alarms
 from mynode.actors.shared.clear_gate import ClearGate
 from mynode.actors.shared.counters import LeaderCounters
+from mynode.actors.shared.entrance import Entrance
 from mynode.actors.shared.health import Health
 from mynode.actors.shared.links import PeerLinks
 from mynode.actors.shared.pace import Pacer
@@ -135,7 +136,6 @@ from mynode.raft.effects import RaftStatus, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message
-from mynode.relation.roles import Roles, id_of
 from mynode.session.batch import Batches
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.session.data import SessionRegistry
@@ -212,6 +212,7 @@ class Node:
 
         self.raft = PublishedRaft(core.standing(), core.membership)
         self.newest_view = NewestView(machine.view())
+        self._session_count = Published(0)
         self._compacted = Published[Version](0)
         self._silent = Published[frozenset[NodeId]](frozenset())
         self._upgrade_warnings = Published[tuple[str, ...]](())
@@ -225,7 +226,7 @@ class Node:
         self._state_machine = self._make_state_machine(machine)
         self._locks = self._make_locks()
         self._batcher = self._make_batcher()
-        self.front = self._make_front()
+        self._front = self._make_front()
         self._make_gauges()
 
     def _make_inboxes(self) -> None:
@@ -295,6 +296,16 @@ class Node:
             Cleaner, access=self._access, client=self._client, pacer=pacer, space=self.space, now_ms=self.clock.now_ms
         )
         self._cluster = ClusterServices(self._client, pacer, self._new_cleaner)
+        engine = self._engine
+        self.front = Entrance(
+            self.node_id,
+            front=self._front_inbox,
+            access=self._access,
+            client=self._client,
+            raft=self.raft,
+            session_count=self._session_count,
+            roles_in=lambda view: engine.catalog(view).roles,
+        )
 
     def _make_state_machine(self, machine: Machine) -> StateMachineActor:
         return StateMachineActor(
@@ -327,12 +338,9 @@ class Node:
                 now=self.clock.now,
                 random=random,
             ),
-            make_session=self._make_session,
-            is_ready=lambda: self.node_id in self.raft.membership.voters,
-            members=self.raft.known_members,
-            refusal=self._refusal,
-            load_roles=self._load_roles,
-            user_id=lambda user: id_of(self._engine.catalog(self.newest_view.value).roles, user),
+            make_session=self._session_maker(),
+            session_count=self._session_count,
+            refusal=partial(_refusal, self.health, self.raft),
         )
 
     def _make_log_store(self, files: NodeFiles) -> LogStoreActor:
@@ -541,34 +549,21 @@ class Node:
         addresses = {member: str(address) for member, address in sorted(self._members.items())}
         return Snapshot(applied.index, applied.term, Membership(addresses))
 
-    async def _load_roles(self, fresh: bool) -> Roles:
-        """See `SessionPort.roles`."""
-        view = await (self._access.open_fresh_view() if fresh else self._access.open_view(0))
-        return self._engine.catalog(view).roles
+    def _session_maker(self) -> MakeSession:
+        now, random = self.clock.now, self._surroundings.random
+        new_session = partial(Session, engine=self._engine, now=now, random=random, registry=self.registry)
+        open_session = partial(
+            OpenSession, access=self._access, timeouts=self._timeouts, scheduler=self._scheduler, health=self.health
+        )
 
-    def _make_session(self, session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
-        session = Session(
-            session_id,
-            engine=self._engine,
-            now=self.clock.now,
-            random=self._surroundings.random,
-            registry=self.registry,
-            user=connection.user,
-            user_id=connection.user_id,
-        )
-        connection.pid = session.data.number
-        send = partial(connection.signal, session_id)
-        session.data.backend.attach(session_id, send, connection.client, self.clock.now())
-        connection.client.cursors = session.data.cursors.by_name
-        return OpenSession(
-            session,
-            connection,
-            wake,
-            access=self._access,
-            timeouts=self._timeouts,
-            scheduler=self._scheduler,
-            health=self.health,
-        )
+        def make(session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
+            session = new_session(session_id, user=connection.user, user_id=connection.user_id)
+            connection.pid = session.data.number
+            session.data.backend.attach(session_id, partial(connection.signal, session_id), connection.client, now())
+            connection.client.cursors = session.data.cursors.by_name
+            return open_session(session, connection, wake)
+
+        return make
 
     # --- running -----------------------------------------------------------------------------------------------------
 
@@ -582,7 +577,7 @@ class Node:
                 self._raft,
                 self._locks,
                 self._batcher,
-                self.front,
+                self._front,
                 self._make_cluster_requests(),
                 self._make_sequences(),
                 self._make_sweeper(),
@@ -590,7 +585,7 @@ class Node:
                 nursery.start_soon(actor.run)
             for job in self._make_jobs():
                 nursery.start_soon(job.run)
-            for shared in (self._links, self.space, self._witness):
+            for shared in (self._links, self.space, self._witness, self.front):
                 nursery.start_soon(shared.run)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
             nursery.start_soon(self._alarms.run, self._surroundings.sleep)
@@ -606,13 +601,6 @@ class Node:
         certificates = self._surroundings.warnings(self._surroundings.now())
         upgrade = self._upgrade_warnings.value if self.raft.leads else ()
         return (*certificates, *self.releases.warnings(), *upgrade, *self.space.warnings())
-
-    def _refusal(self) -> MyNodeError | None:
-        """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
-        if (refusal := self.health.refusal()) is None:
-            return None
-        has_others = len(self.raft.membership.voters) > 2 and self.raft.leader_id is not None
-        return refusal if has_others else None
 
     @property
     def node_id(self) -> NodeId:
@@ -803,3 +791,9 @@ class Node:
             troubles=self.troubles,
             warnings=self.warnings,
         )
+
+
+def _refusal(health: Health, raft: PublishedRaft) -> MyNodeError | None:
+    """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
+    refusal = health.refusal()
+    return refusal if refusal is not None and len(raft.membership.voters) > 2 and raft.leader_id is not None else None

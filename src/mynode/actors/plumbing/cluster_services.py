@@ -47,7 +47,6 @@ class ClusterServices:
         self._new_cleaner = new_cleaner
         self._threads = trio.CapacityLimiter(_THREADS)
         self.keep_pace = pacer.keep_pace
-        self.cancel_elsewhere = client.cancel_elsewhere
 
     async def perform(self, request: NodeRequest) -> Any:
         """Wait for the request's result. The wait can be cancelled at any time."""

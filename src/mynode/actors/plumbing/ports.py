@@ -87,7 +87,7 @@ class ClientConnection(Protocol):
 
 
 class SessionPort(Protocol):
-    """Accepts clients; implemented by rpc_front."""
+    """Accepts clients; implemented by `actors.shared.entrance`."""
 
     async def roles(self, *, fresh: bool) -> Roles:
         """All roles by name, as this node knows them. With `fresh`, every acknowledged change is included.

@@ -1,0 +1,143 @@
+"""Where clients enter a node. It opens their connections and posts their requests to rpc_front."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+
+import trio
+
+from mynode.actors.plumbing.cluster_client import ClusterClient
+from mynode.actors.plumbing.connection import Connection, FrontConnection
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.ports import ClientConnection
+from mynode.actors.plumbing.published import Published, PublishedRaft
+from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.protocol import (
+    FRONT_REQUESTS,
+    Disconnect,
+    EndSessions,
+    FrontMessage,
+    GatheredControls,
+    Submit,
+    SubmitEach,
+)
+from mynode.base.errors import NoQuorumError, ShuttingDownError
+from mynode.base.ids import NodeId
+from mynode.base.invariant import invariant
+from mynode.mvcc.view import ReadView
+from mynode.relation.roles import SUPERUSER, Roles, id_of
+from mynode.session.api import (
+    SessionRequest,
+    StatementRequest,
+)
+
+
+class Entrance:
+    """The node's `SessionPort`.
+
+    Args:
+        session_count: as rpc_front publishes it.
+        roles_in: returns the roles of a view.
+    """
+
+    def __init__(
+        self,
+        node_id: NodeId,
+        *,
+        front: Inbox[FrontMessage],
+        access: StateAccess,
+        client: ClusterClient,
+        raft: PublishedRaft,
+        session_count: Published[int],
+        roles_in: Callable[[ReadView], Roles],
+    ) -> None:
+        self._node_id = node_id
+        self._front = front
+        self._access = access
+        self._client = client
+        self._raft = raft
+        self._session_count = session_count
+        self._roles_in = roles_in
+        self._followers: set[Connection] = set()
+        """The connections that want to hear of changes of the members."""
+        self._controls: dict[Connection, list[SessionRequest]] = {}
+        """The list in each connection's last `GatheredControls`."""
+        self._is_closed = False
+
+    async def run(self) -> None:
+        """Tell clients when the members change, until cancelled."""
+        async for members in self._raft.known_members.eventual_values():
+            for connection in self._followers:
+                connection.tell(members)
+
+    @property
+    def session_count(self) -> int:
+        """The number of open sessions."""
+        return self._session_count.value
+
+    async def roles(self, *, fresh: bool) -> Roles:
+        """See `SessionPort.roles`."""
+        return self._roles_in(await self._access.open_fresh_view() if fresh else self._access.newest_view)
+
+    def connect(self, user: str = SUPERUSER, *, with_members: bool = False) -> FrontConnection:
+        """A new client connection; see `SessionPort.connect`.
+
+        Raises:
+            ShuttingDownError: the node is stopping.
+            NoQuorumError: the node is still joining the cluster, and may be far behind.
+        """
+        if self._is_closed:
+            raise ShuttingDownError.of_node()
+        if self._node_id not in self._raft.membership.voters:
+            raise NoQuorumError("this node has not joined the cluster yet", hint="Use another node.")
+        connection = FrontConnection(self._submit, self._closed, user)
+        if user != SUPERUSER:
+            connection.user_id = id_of(self._roles_in(self._access.newest_view), user)
+        if with_members:
+            self._followers.add(connection)
+            connection.tell(self._raft.known_members.value)
+        return connection
+
+    def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
+        """Returns the requests if the inbox is full. Those to cancel or close still arrive; no client repeats them."""
+        if self._front.offer(Submit(connection, requests)):
+            return ()
+        if controls := [request for request in requests if not isinstance(request, StatementRequest)]:
+            if not (gathered := self._controls.setdefault(connection, [])):
+                self._front.post(GatheredControls(connection, gathered))
+            gathered += controls[: FRONT_REQUESTS - len(gathered)]
+        return requests
+
+    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
+        """See `SessionPort.submit_each`. The connections bound the number of such messages."""
+        ours = [(connection, request) for connection, request in statements if isinstance(connection, FrontConnection)]
+        invariant(len(ours) == len(statements), "all connections come from `connect`")
+        if not self._front.post(SubmitEach(ours)):
+            for connection, request in ours:
+                connection.refuse(request, ShuttingDownError.of_node())
+
+    async def cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """See `SessionPort.cancel_elsewhere`."""
+        await self._client.cancel_elsewhere(pid, secret)
+
+    def _closed(self, connection: Connection) -> None:
+        self._followers.discard(connection)
+        self._controls.pop(connection, None)
+        self._front.post(Disconnect(connection))
+
+    async def drain(self) -> None:
+        """Accept no new work, and return when all sessions have ended.
+
+        A session ends as soon as it runs no statement and has no open transaction. New statements outside a transaction
+        are refused, so that clients send them to another node.
+        """
+        await self._end_sessions(at_once=False)
+
+    async def stop(self) -> None:
+        """Refuse new requests, cancel running statements, and return when each has its final reply in the queue."""
+        await self._end_sessions(at_once=True)
+
+    async def _end_sessions(self, *, at_once: bool) -> None:
+        self._is_closed, done = True, trio.Event()
+        if self._front.post(EndSessions(at_once, done)):
+            await done.wait()

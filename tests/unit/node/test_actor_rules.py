@@ -1,0 +1,76 @@
+"""The rules of the actors in docs/architecture/README.md, as far as a program can check them."""
+
+import gc
+import re
+from pathlib import Path
+from types import FunctionType, ModuleType
+
+import trio
+
+from mynode import actors
+from mynode.actors import protocol
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.links import PeerLinks
+from mynode.node import Node
+from mynode.verification.simulation.in_process import InProcessCluster, MemoryNetwork, SqlClient
+
+SOURCE = Path(actors.__file__).parent
+TABLE = [line.split("|")[1:-1] for line in protocol.__doc__.splitlines() if re.match(r"\| \w.*`", line)][1:]
+MAY_WAIT_FOR = {cells[0].split()[0]: set(re.findall(r"\w+", cells[-1])) for cells in TABLE}
+OPAQUE = (type, ModuleType, MemoryNetwork, Alarms, PeerLinks, trio.lowlevel.Task, trio.CancelScope)
+
+
+def is_actor(value):
+    return type(value).__name__.endswith("Actor")
+
+
+def is_job(value):
+    return type(value).__module__.startswith("mynode.actors.jobs.") and hasattr(value, "run")
+
+
+def ways_to_others(start):
+    """How `start` reaches an actor, a job or the node. Alarms only post messages, and the links own their actors."""
+    seen, left = {id(start)}, [(start, ())]
+    while left:
+        value, way = left.pop()
+        for each in (value.__closure__ or ()) if isinstance(value, FunctionType) else gc.get_referents(value):
+            if id(each) not in seen and not isinstance(each, OPAQUE):
+                seen.add(id(each))
+                if is_actor(each) or is_job(each) or isinstance(each, Node):
+                    yield ">".join(type(step).__name__ for step in (*way, value, each))
+                else:
+                    left.append((each, (*way, value)))
+
+
+async def test_actors_have_bounded_inboxes_and_nobody_can_call_them(nursery, autojump_clock):
+    node = await InProcessCluster(1, seed=1, nursery=nursery).start(1)
+    await SqlClient(node).execute("CREATE TABLE t (id SERIAL)")
+    tasks = [task for each in nursery.child_tasks for task in descendants(each)]
+    owners = {task.coro.cr_frame.f_locals.get("self") for task in tasks}
+    running = [each for each in owners if is_actor(each) or is_job(each)]
+    names = {type(each).__module__.rpartition(".")[2] for each in running if is_actor(each)}
+    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "peer_link"}
+    for each in running:
+        assert [name for name in dir(each) if not name.startswith("_")] == ["run"], each
+        inbox = getattr(each, "_inbox", None)
+        assert (isinstance(inbox, Inbox) and inbox.capacity < 200_000) if is_actor(each) else inbox is None, each
+        assert not " ".join(ways_to_others(each))
+
+
+def descendants(task):
+    yield task
+    for nursery in task.child_nurseries:
+        for child in nursery.child_tasks:
+            yield from descendants(child)
+
+
+def test_actors_wait_for_full_inboxes_in_one_direction():
+    order = list(MAY_WAIT_FOR)
+    assert all(order.index(name) < order.index(other) for name in order for other in MAY_WAIT_FOR[name])
+    found = {
+        path.stem.replace("state_access", "sql_session"): waited_for
+        for path in SOURCE.rglob("*.py")
+        if (waited_for := set(re.findall(r"await self\._(\w+)\.send\(", path.read_text())) & MAY_WAIT_FOR.keys())
+    }
+    assert found == {name: others for name, others in MAY_WAIT_FOR.items() if others}
