@@ -120,3 +120,28 @@ async def test_a_pipeline_reads_what_it_has_committed(writes, autojump_clock):
         await crowd.script(0, COUNT)
         pipeline(crowd, COUNT, *writes, "BEGIN ISOLATION LEVEL READ COMMITTED", COUNT)
         assert (await crowd.answers(len(writes) + 3))[-1] == [(1,)]
+
+
+@pytest.mark.parametrize("opening", ["SELECT 1", "BEGIN"])
+async def test_a_large_result_goes_on_alone_with_all_its_rows(opening, short, autojump_clock):
+    sql = "SELECT n, repeat('x', 1000) FROM generate_series(1, ?) AS n"
+    async with crowd_on(1) as crowd:
+        await crowd.run(each(crowd, sql, 1))
+        await crowd.script(0, opening)
+        short.clear()
+        answers = await crowd.run(each(crowd, sql, 700, 2))
+        assert answers == [[(n, "x" * 1000) for n in range(1, last + 1)] for last in (700, 2)]
+        assert short == [sql]
+
+
+async def test_a_transaction_forgets_the_view_of_a_first_query_that_did_not_count(autojump_clock):
+    async with crowd_on(3) as crowd:
+        for sql in (COUNT, "BEGIN"):
+            await crowd.run([crowd.request(session, sql) for session in range(3)])
+        crowd.isolate()
+        await crowd.other.execute(INSERT, 1)
+        crowd.connection.submit([crowd.request(session, COUNT) for session in range(3)])
+        await trio.sleep(LATENCY_S)
+        crowd.cluster.network.heal()
+        assert await crowd.answers(3) == [[(1,)]] * 3
+        assert await crowd.script(0, f"{COUNT}; INSERT INTO t VALUES (2); COMMIT") == [[(1,)], [], []]

@@ -590,13 +590,16 @@ class RpcFrontActor:
 
     def _decline(self, slot: _Slot, query: Query, overrun: Overrun[Query] | None, now: float) -> None:
         session, request = slot.session, query.request
-        if overrun is None:
+        if overrun is None and (query.error is not None or not query.can_go_on):
             query.drop_run()
             session.begin(session.activity.started, session.activity.version)
             slot.short = ShortStatement(slot, request, session.session.execute(request), now)
             self._waits.ready.append((slot.short, None))
+            return
+        session.leave_batch(now if query.needs_snapshot else None)
+        if overrun is None:
+            self._hand_over(slot, request, paced(_rest_of_query(query)))
         else:
-            session.leave_batch(now if query.needs_snapshot else None)
             self._hand_over(slot, request, overrun.steps, overrun.effect)
 
     # --- going on alone -----------------------------------------------------------------------------------------------

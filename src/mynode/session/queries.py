@@ -4,8 +4,8 @@ A query is pure if it has no effects: it calls no volatile function and no routi
 on a snapshot that may be outdated, dropped at any point, and run again. The batch opens the snapshot and reads the
 clock once. For each query there is only the check that its plan holds, and the run.
 
-This is an optimization, and it declines whatever is unusual: a plan that is not known or not valid, an error, or a
-large result. The query then takes the usual steps, which decide what it means.
+This is an optimization, and it declines whatever is unusual: a plan that is not known or not valid, or an error. The
+query then takes the usual steps, which decide what it means. A long run or a large result goes on alone.
 """
 
 from __future__ import annotations
@@ -65,9 +65,16 @@ class Query(Struct, eq=False):
     error: Exception | None = None
 
     @property
-    def has_begun(self) -> bool:
-        """Whether its run can be continued by `rest`."""
-        return self.completion is not None or self.execution is not None
+    def can_go_on(self) -> bool:
+        """Whether `rest` should continue its run. Otherwise the usual steps do better.
+
+        They compute only the rows that a portal fetches, and send a plain scan straight from its records.
+        """
+        if self.request.portal is not None:
+            return False
+        if self.execution is None:
+            return self.completion is not None
+        return self.error is not None or not (self.request.takes_records and self.plan.prepared.may_export)
 
     def drop_run(self) -> None:
         """Forget the last run."""
@@ -78,7 +85,7 @@ class Query(Struct, eq=False):
         self.has_opened = False
 
     def rest(self) -> Steps[None]:
-        """If it `has_begun`: send the rows so far, and all others as they come. Raises the error of the run."""
+        """If it `can_go_on`: send the rows so far, and all others as they come. Raises the error of the run."""
         return self.runner.send(self.request, self.version, self.plan.prepared.columns, self._rows_left())
 
     def _rows_left(self) -> Execution:

@@ -264,7 +264,7 @@ class Session:
     def go_on(self, query: Query) -> Statement:
         """The rest of a pure query that has left its batch in the middle of its run."""
         error = query.error
-        if query.has_begun and query.request.portal is None:  # A portal computes only the rows that are fetched.
+        if query.can_go_on:
             return Statement(self._steps(query.request, query.rest()), query.variables)
         query.drop_run()
         if isinstance(error, MyNodeError) and not isinstance(error, SqlError):  # It was ended during a pause.

@@ -185,6 +185,11 @@ class PreparedStatement:
         if self._needs_types:
             use_types(context.unrecorded_catalog())
 
+    @property
+    def may_export(self) -> bool:
+        """Whether it only picks columns of a range of a table, so that `export` may succeed."""
+        return self._export() is not None
+
     def export(self, context: ExecutionContext) -> Export | None:
         """After `run` with this context: an execution to use instead, if it can return the rows as records."""
         export = self._export()
