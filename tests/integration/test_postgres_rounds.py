@@ -16,7 +16,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.rpc_front import RpcFrontActor
+from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_node
@@ -410,7 +410,7 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
             expected = [await answer(client, data) for data in transaction]
         assert b"UPDATE 1" in expected[3]
         monkeypatch.setattr(Switchboard, "_give_back", give_back := create_autospec(Switchboard._give_back))
-        monkeypatch.setattr(RpcFrontActor, "_hand_over", hand_over := create_autospec(RpcFrontActor._hand_over))
+        monkeypatch.setattr(BatchRunner, "_hand_over", hand_over := create_autospec(BatchRunner._hand_over))
         assert [await answer(client, data) for data in transaction] == expected
         monkeypatch.undo()
         assert (give_back.call_count, hand_over.call_count) == (0, 0)

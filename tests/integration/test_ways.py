@@ -113,13 +113,29 @@ async def test_a_pipeline_in_a_transaction_shares_one_fresh_view(monkeypatch, au
         assert (await crowd.answers(4), len(asked)) == ([[(1,)], [], [(2,)], [(3,)]], 1)
 
 
-@pytest.mark.parametrize("writes", [["INSERT INTO t VALUES (1)"], ["BEGIN", "INSERT INTO t VALUES (1)", "COMMIT"]])
-async def test_a_pipeline_reads_what_it_has_committed(writes, autojump_clock):
+@pytest.mark.parametrize(
+    "script",
+    [
+        f"{COUNT}; INSERT INTO t VALUES (1); BEGIN",
+        f"BEGIN; {COUNT}; INSERT INTO t VALUES (1); COMMIT; BEGIN",
+        f"BEGIN; {COUNT}; INSERT INTO t VALUES (1); COMMIT AND CHAIN",
+    ],
+)
+async def test_a_pipeline_reads_what_it_has_committed(script, monkeypatch, autojump_clock):
     """The batcher can answer before the session's node has applied the entry."""
+    statements = [*script.split("; "), COUNT]
     async with crowd_on(3) as crowd:
         await crowd.script(0, COUNT)
-        pipeline(crowd, COUNT, *writes, "BEGIN ISOLATION LEVEL READ COMMITTED", COUNT)
-        assert (await crowd.answers(len(writes) + 3))[-1] == [(1,)]
+        machine = crowd.node._state_machine
+        apply = machine._apply
+
+        async def late(*arguments):
+            await trio.sleep(0.1)
+            await apply(*arguments)
+
+        monkeypatch.setattr(machine, "_apply", late)
+        pipeline(crowd, *statements)
+        assert (await crowd.answers(len(statements)))[-1] == [(1,)]
 
 
 @pytest.mark.parametrize("opening", ["SELECT 1", "BEGIN"])

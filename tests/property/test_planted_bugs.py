@@ -24,8 +24,8 @@ import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.jobs.collector import Collector
+from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.rpc_front import RpcFrontActor
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
 from mynode.client.link import Link
@@ -170,7 +170,7 @@ BUGS = {
     "batches": [
         Bug(
             "a short read takes the node's own state",
-            RpcFrontActor,
+            BatchRunner,
             "_begin_all",
             "slot.round > waits.confirmed",
             "False",

@@ -11,8 +11,8 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
+from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.actors.rpc_front import RpcFrontActor
 from mynode.base.pausing import counted_turns, wait_for
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
 from mynode.session.effects import Limit
@@ -27,21 +27,21 @@ OPENING = "SHOW is_superuser"
 def watch_batches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The statements that have succeeded without going on alone."""
     answered: list[str] = []
-    reply = RpcFrontActor._reply
+    reply = BatchRunner._reply
 
     def noted(self, slot, final):
         if final.error is None and slot.short.request.sql != OPENING:
             answered.append(slot.short.request.sql)
         reply(self, slot, final)
 
-    monkeypatch.setattr(RpcFrontActor, "_reply", noted)
+    monkeypatch.setattr(BatchRunner, "_reply", noted)
     return answered
 
 
 def run_all_alone(monkeypatch: pytest.MonkeyPatch) -> None:
     """From now on, each statement leaves its batch before its first step."""
     monkeypatch.setattr(
-        "mynode.actors.rpc_front._advance", lambda short: wait_for(Limit()) or short.statement.advance()
+        "mynode.actors.plumbing.batch_runner._advance", lambda short: wait_for(Limit()) or short.statement.advance()
     )
     monkeypatch.setattr(Session, "pure_query", lambda *_: None)
 

@@ -422,7 +422,7 @@ def each_in_turn[T](
     """
     left = iter(items)
     while True:
-        calls = _Calls[T]()
+        calls: _Calls[T] = _Calls()
         steps, paused = paced(calls.make(left, work, rest)), None
         for effect in steps:
             if calls.item is not None and (effect is not _PAUSE or calls.item is paused):
@@ -452,7 +452,6 @@ class _Calls[T]:
             self.item = item
             work(item)
             if self.is_overrun:
-                del items  # The others must not stay in memory for as long as this one runs.
                 return (yield from rest(item))
             if _clock.now() >= _clock.due:
                 self.item = None

@@ -24,6 +24,7 @@ from mynode.actors.jobs.analyzer import Analyzer
 from mynode.actors.jobs.collector import Collector
 from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
+from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.cleaner import Cleaner
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
@@ -323,20 +324,24 @@ class Node:
         front, access, random = self._front_inbox, self._access, self._surroundings.random
         return RpcFrontActor(
             services=Services(front, access, self._cluster, self._scheduler, self._alarms, self.tracer, random),
-            waits=ShortWaits(
-                self.node_id,
-                front=front,
-                batcher=self._batcher_inbox,
-                access=access,
-                links=self._links,
-                random=random,
-            ),
-            query_runner=partial(
-                QueryRunner,
-                engine=self._engine,
-                plans=Plans(self._engine, self.registry.plans),
-                now=self.clock.now,
-                random=random,
+            batches=BatchRunner(
+                ShortWaits(
+                    self.node_id,
+                    front=front,
+                    batcher=self._batcher_inbox,
+                    access=access,
+                    links=self._links,
+                    random=random,
+                ),
+                access=self._access,
+                scheduler=self._scheduler,
+                query_runner=partial(
+                    QueryRunner,
+                    engine=self._engine,
+                    plans=Plans(self._engine, self.registry.plans),
+                    now=self.clock.now,
+                    random=random,
+                ),
             ),
             make_session=self._session_maker(),
             session_count=self._session_count,
