@@ -4,7 +4,8 @@
 |------------------|--------------------|-----------------------------------------|--------------------------------|
 | rpc_front        | `FrontMessage`     | the statement is refused                |                                |
 | sql_session ×n   | `RunAlone`         |                                         | state_machine                  |
-| batcher          | `BatcherMessage`   | the statement runs alone                |                                |
+| switchboard      | `Diverted`         |                                         |                                |
+| batcher          | `BatcherMessage`   | its session commits the job itself      |                                |
 | locks            | `LocksMessage`     | a peer's message is lost, and repeated  |                                |
 | checkpointer     | `PagesMessage`     | the sender offers it again later        | log_store, raft, state_machine |
 | log_store        | `LogMessage`       | the sender offers it again later        | raft                           |
