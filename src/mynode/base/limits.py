@@ -175,7 +175,7 @@ BATCH_BYTES: Final = 1 * MIB
 """A batch is full when it has this many jobs, has read this many keys and ranges, or has this many bytes of writes and
 results. Further jobs wait for the next batch."""
 BATCH_TRIES: Final = 3
-"""How often a job is part of a batch that loses a conflict before it runs alone."""
+"""How often a job is part of a batch that loses a conflict before it returns to its session."""
 BATCH_PATIENCE_S: Final = 3
 """How long a node waits for the batcher's answer. Then it settles the statement itself."""
 BATCH_CONTEXTS: Final = 256

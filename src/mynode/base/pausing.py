@@ -324,7 +324,7 @@ class _Worker(greenlet):
                 self._give_back()
             try:
                 if self.end is not None:
-                    self._end_at_effect()
+                    self.end_at_effect()
                 answer = switch(effect)
             except BaseException as error:
                 effect = steps.throw(error)
@@ -335,7 +335,7 @@ class _Worker(greenlet):
         for loan in self.loans.values():
             loan.give_back()
 
-    def _end_at_effect(self) -> None:
+    def end_at_effect(self) -> None:
         """Raise what was thrown during a clean-up, unless it is an error for the client.
 
         The effect may be the statement's last reply, and nothing would catch a second error there. The driver, which
@@ -452,6 +452,8 @@ class _Calls[T]:
             self.item = item
             work(item)
             if self.is_overrun:
+                if isinstance(worker := getcurrent(), _Worker):
+                    worker.end_at_effect()  # It may have been closed during a clean-up.
                 return (yield from rest(item))
             if _clock.now() >= _clock.due:
                 self.item = None

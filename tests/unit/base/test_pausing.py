@@ -15,7 +15,19 @@ import pytest
 
 from mynode.base import pausing
 from mynode.base.errors import QueryMemoryError
-from mynode.base.pausing import TURN_S, Pause, counted_turns, empty, paced, pause_if_due, with_pauses
+from mynode.base.pausing import (
+    TURN_S,
+    Pause,
+    TooLongError,
+    counted_turns,
+    each_in_turn,
+    empty,
+    paced,
+    pause_if_due,
+    wait_for,
+    with_pauses,
+    without_waits,
+)
 
 Steps = Generator[object, object, object]
 
@@ -357,3 +369,45 @@ def test_a_plain_function_yields_effects_and_gets_their_answers_and_errors():
     assert ended.value.value == (1, 3)
     with pytest.raises(pausing.TooLongError):
         pausing.wait_for("outside")
+
+
+def spin(calls):
+    for _ in range(calls):
+        pause_if_due()
+
+
+def test_a_call_that_waits_or_outlasts_a_turn_keeps_its_stack_and_the_others_go_on():
+    done = []
+
+    def work(item):
+        done.append(wait_for("question") if item == "waits" else spin(item) or item)
+
+    def rest(item):
+        yield f"after {item}"
+
+    with counted_turns(100):
+        long, waiting = filter(None, each_in_turn([60, 61, 500, "waits", 62], work, rest))
+        assert (done, long.item, waiting.effect) == ([60, 61, 62], 500, "question")
+        assert waiting.steps.send("answer") == "after waits"
+        assert [effect for effect in long.steps if effect != Pause()] == ["after 500"]
+        waiting.steps.close()
+    assert done[3:] == ["answer", 500]
+
+
+def test_a_call_that_is_closed_during_a_clean_up_does_not_go_on():
+    went_on = []
+    with counted_turns(1):
+        (overrun,) = filter(None, each_in_turn(["rows"], lambda _: empty([0] * 20_000), went_on.append))
+        overrun.steps.close()
+    assert not went_on
+
+
+@pytest.mark.parametrize(("work", "pauses"), [(lambda: spin(1_000), 2), (lambda: wait_for("question"), 0)])
+def test_work_without_waits_ends_when_it_needs_more(work, pauses):
+    def steps():
+        with pytest.raises(TooLongError):
+            without_waits(2, work)
+        yield wait_for("later")
+
+    with counted_turns(100):
+        assert list(paced(steps())) == [*[Pause()] * pauses, "later", None]

@@ -20,6 +20,7 @@ from collections import defaultdict, deque
 from collections.abc import Callable, Generator, Iterable
 from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import chain
 from math import inf
 from typing import Any, TypeAlias
 
@@ -223,7 +224,7 @@ class BatchRunner:
     async def _in_turns[T](self, calls: Generator[Overrun[T] | None], take: Callable[[Overrun[T]], None]) -> None:
         """Make the calls, and let the event loop serve the network when it is due."""
         with closing(calls):
-            for overrun in calls:
+            for overrun in chain(calls, [None]):
                 if overrun is not None:
                     take(overrun)
                 if self._scheduler.is_busy():
