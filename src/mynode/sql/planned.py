@@ -47,8 +47,8 @@ from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
 from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
+from mynode.sql.optimizer.paths.usable_paths import depends_on_literals, note_computed_paths
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
-from mynode.sql.optimizer.usable_paths import depends_on_literals, note_computed_paths
 from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import PlanColumn

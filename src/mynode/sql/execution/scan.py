@@ -71,7 +71,7 @@ def first_rows(batch: FirstBatch | None) -> FirstRows:
 def scanned(node: Scan, rows: TableRows) -> Batches:
     """The operator of the scan."""
     scan, budget, logical = TableScan(node, rows), node.budget, node.origin
-    if budget and isinstance(logical, plan.Scan) and logical.fetches and scan.prefilter and scan.prefilter.test:
+    if budget and isinstance(logical, plan.PathScan) and logical.fetches and scan.prefilter and scan.prefilter.test:
         scan.prefilter.test = adaptive.counting(scan.prefilter.test, budget, logical.table_rows)
     return adaptive.counted(scan.operator(), budget)
 

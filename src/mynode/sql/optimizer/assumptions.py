@@ -11,8 +11,9 @@ condition such as `doc ? 'error'`. It can change at any time, so it only decides
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 from typing import Final
+
+from msgspec.structs import replace
 
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix

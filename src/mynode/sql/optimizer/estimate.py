@@ -98,7 +98,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.WithScan():
             return node.rows
         case plan.Scan():
-            return _scanned(node)
+            return _scanned(node) if isinstance(node, plan.PathScan) else table_rows(node)
         case plan.Filter():
             return _filtered(node)
         case plan.TiedLimit(is_dense=True):
@@ -125,7 +125,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
             return _groups(node.keys, node.input, 1)
         case plan.Aggregation():
             return max(1, _groups(node.keys, node.input, _ROWS_PER_VALUE)) if node.keys else 1
-        case plan.Join() | plan.LookupJoin() if node.rows is not None:
+        case plan.HashJoin() | plan.LookupJoin() if node.rows is not None:
             return node.rows
         case plan.Join():
             return _joined(node)
@@ -170,13 +170,15 @@ def has_statistics(scan: plan.Scan) -> bool:
 
 def finds_single_rows(scan: plan.Scan) -> bool:
     """Whether the scan looks up whole keys of a unique path."""
+    if not isinstance(scan, plan.PathScan):
+        return False
     path, access = scan.path, scan.access
     if path is None or not isinstance(access, plan.KeyPoints):
         return False
     return path.is_unique and len(path.columns) == len(access.keys[0]) and not access.null_ordinals
 
 
-def _scanned(scan: plan.Scan) -> float:
+def _scanned(scan: plan.PathScan) -> float:
     rows = table_rows(scan)
     if scan.search is not None and scan.path is None:
         return max(1, rows * _share_of_search(scan, scan.search))
@@ -203,7 +205,7 @@ def _scanned(scan: plan.Scan) -> float:
     return max(1, rows * min(1, share))
 
 
-def _share_of_search(scan: plan.Scan, search: plan.IndexSearch) -> float:
+def _share_of_search(scan: plan.PathScan, search: plan.IndexSearch) -> float:
     """The entries that it reads. A word can be in one row or in all, so each execution asks the index."""
     knowledge, rows = scan.knowledge, scan.table_rows
     if knowledge is None or not has_statistics(scan) or rows <= _FEW_ENTRIES:
@@ -214,7 +216,7 @@ def _share_of_search(scan: plan.Scan, search: plan.IndexSearch) -> float:
     return knowledge.assumed.get(test, _SEARCHED)
 
 
-def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
+def key_column(scan: plan.PathScan, number: int) -> KnownColumn | None:
     """A column of the scan's path, if it has statistics."""
     columns = () if scan.path is None else scan.path.columns[number : number + 1]
     if columns and columns[0].expression is not None:
@@ -222,12 +224,12 @@ def key_column(scan: plan.Scan, number: int) -> KnownColumn | None:
     return known_column(scan, columns[0].ordinal) if columns else None
 
 
-def _share_of_values(scan: plan.Scan, number: int, values: Sequence[Expression]) -> float:
+def _share_of_values(scan: plan.PathScan, number: int, values: Sequence[Expression]) -> float:
     column = key_column(scan, number)
     return len(values) * _EQUAL if column is None else column.share(("=",) * len(values), values)
 
 
-def _share_of_points(scan: plan.Scan, points: plan.KeyPoints) -> float:
+def _share_of_points(scan: plan.PathScan, points: plan.KeyPoints) -> float:
     share = float(len(points.keys))
     for number, all_values in enumerate(zip(*points.keys, strict=True)):
         if number in points.null_ordinals and (column := key_column(scan, number)) is not None:
@@ -238,14 +240,14 @@ def _share_of_points(scan: plan.Scan, points: plan.KeyPoints) -> float:
     return max(share, len(points.keys) / scan.table_rows)
 
 
-def _share_of_range(scan: plan.Scan, access: plan.KeyRange) -> float:
+def _share_of_range(scan: plan.PathScan, access: plan.KeyRange) -> float:
     share = prod(_share_of_values(scan, number, (value,)) for number, value in enumerate(access.prefix))
     if access.low is not None and access.low.inclusive and access.low == access.high:
         return share * _share_of_values(scan, len(access.prefix), (access.low.value,))
     return share * _share_between(scan, len(access.prefix), access.low, access.high)
 
 
-def _share_between(scan: plan.Scan, number: int, low: plan.Bound | None, high: plan.Bound | None) -> float:
+def _share_between(scan: plan.PathScan, number: int, low: plan.Bound | None, high: plan.Bound | None) -> float:
     column = key_column(scan, number)
     bounds = [(symbol, bound) for symbol, bound in ((">", low), ("<", high)) if bound is not None]
     if column is None:
@@ -256,7 +258,7 @@ def _share_between(scan: plan.Scan, number: int, low: plan.Bound | None, high: p
     return column.share(operators, [bound.value for _, bound in bounds])
 
 
-def _share_of_test(scan: plan.Scan, number: int, test: plan.KeyTest | None) -> float:
+def _share_of_test(scan: plan.PathScan, number: int, test: plan.KeyTest | None) -> float:
     if test is None:
         return 1
     if test.is_null and (column := key_column(scan, number)) is not None:
@@ -266,11 +268,11 @@ def _share_of_test(scan: plan.Scan, number: int, test: plan.KeyTest | None) -> f
     return _share_between(scan, number, test.low, test.high)
 
 
-def _share_of_tests(scan: plan.Scan, tests: Sequence[plan.KeyTest | None]) -> float:
+def _share_of_tests(scan: plan.PathScan, tests: Sequence[plan.KeyTest | None]) -> float:
     return prod(_share_of_test(scan, number, test) for number, test in enumerate(tests))
 
 
-def rows_in_reach(scan: plan.Scan) -> float:
+def rows_in_reach(scan: plan.PathScan) -> float:
     """The rows in the ranges that a scan reads. Without statistics, nothing shows that a grid's tests leave fewer."""
     grid = scan.access
     if isinstance(grid, plan.KeyGrid):
@@ -278,7 +280,7 @@ def rows_in_reach(scan: plan.Scan) -> float:
     return estimated_rows(scan)
 
 
-def keys_in(scan: plan.Scan, grid: plan.KeyGrid, width: int) -> tuple[float, float]:
+def keys_in(scan: plan.PathScan, grid: plan.KeyGrid, width: int) -> tuple[float, float]:
     """The number of keys that pass the grid's first `width` tests, and of their combinations of these columns.
 
     Each partition has its own index, so a combination counts once for each.
@@ -299,7 +301,8 @@ def _filtered(node: plan.Filter) -> float:
     rows, conditions, below = estimated_rows(node.input), conjuncts(node.condition), node.input
     if isinstance(below, plan.Scan) and has_statistics(below) and not finds_single_rows(below):
         # From the whole table, because the filter may repeat a condition by which the scan has chosen its keys.
-        return min(rows, max(1, below.table_rows * passing_share((*below.settled, *conditions), below)))
+        settled = below.settled if isinstance(below, plan.PathScan) else ()
+        return min(rows, max(1, below.table_rows * passing_share((*settled, *conditions), below)))
     lone = {each: share for each in conditions if (share := _share_without_partner(each, below))}
     shares = (max(share, passing_share((each,), below)) for each, share in lone.items())
     return rows * prod(shares) * passing_share([each for each in conditions if each not in lone], below)
@@ -358,7 +361,8 @@ def _joined(node: plan.Join) -> float:
 def _equalities(node: plan.Join) -> tuple[list[tuple[Expression, Expression]], list[Expression]]:
     """The pairs of values that a join wants to be equal, and its other conditions."""
     conditions = () if node.condition is None else conjuncts(node.condition)
-    return [*node.keys, *filter(None, map(equated, conditions))], [each for each in conditions if not equated(each)]
+    keys = node.keys if isinstance(node, plan.HashJoin) else ()
+    return [*keys, *filter(None, map(equated, conditions))], [each for each in conditions if not equated(each)]
 
 
 def _one_sided_share(node: plan.Join) -> float:

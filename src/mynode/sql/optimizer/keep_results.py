@@ -50,12 +50,12 @@ def _kept(node: plan.QueryNode) -> plan.QueryNode:
             return node
         case plan.Apply():
             return replace(node, input=_kept(node.input))
-        case plan.Join() if not outer_columns(node.right) and outer_columns(node):
+        case plan.HashJoin() if not outer_columns(node.right) and outer_columns(node):
             return replace(node, left=_kept(node.left))
         case plan.Aggregation() | plan.Distinct() | plan.FirstOfEach() | plan.Limit():
             if not outer_columns(node) and not is_volatile_plan(node):
                 return materialized(node, estimated_rows(node))
-        case plan.Filter(input=plan.Scan(path=None, is_locked=False, key=None)) if not outer_columns(node):
+        case plan.Filter(input=plan.PathScan(path=None, is_locked=False, key=None)) if not outer_columns(node):
             if estimated_rows(node) <= _FEW_ROWS and not is_volatile_plan(node):
                 return materialized(node, estimated_rows(node))
     return change_inputs(node, _kept)

@@ -6,8 +6,9 @@ decode none. Below a node that holds rows, such as a sort or a hash join, a proj
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
+
+from msgspec.structs import replace
 
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
@@ -27,28 +28,28 @@ def narrow_rows(top: plan.QueryNode) -> plan.QueryNode:
 
 def _descend(above: plan.QueryNode, node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode:
     rows = _own_way(node, wanted) or _completed(pruned(node, wanted, _descend))
-    if above is node or not isinstance(rows, (plan.Scan, plan.Filter, plan.Join)):
+    if above is node or not isinstance(rows, (plan.PathScan, plan.Filter, plan.HashJoin)):
         return rows
     match above:
-        case plan.Join(kind=plan.JoinKind.INNER) if node is above.left and not isinstance(node, plan.Join):
+        case plan.HashJoin(kind=plan.JoinKind.INNER) if node is above.left and not isinstance(node, plan.HashJoin):
             return rows  # The join does not hold these rows.
         case plan.Sort(first=(Constant(int(first)), None)) if first <= _FEW_ROWS:
             return _without_long(rows, wanted)
         case plan.Aggregation() if not any(call.order for call in above.aggregates):
             return _without_long(rows, wanted)
-        case plan.Sort() | plan.Join() | plan.Aggregation() | plan.Windowed() | plan.Filter(kept=True):
+        case plan.Sort() | plan.HashJoin() | plan.Aggregation() | plan.Windowed() | plan.Filter(kept=True):
             return _only(rows, wanted)
     return rows
 
 
 def _own_way(node: plan.QueryNode, wanted: Wanted) -> plan.QueryNode | None:
     match node:
-        case plan.Scan():
+        case plan.PathScan():
             key = None if node.table.partitioning is not None and node.key not in wanted else node.key  # for `tableoid`
             unused = _unused(node.table_columns, wanted)
             return replace(node, key=key, unused=unused, bare=key is None and len(unused) == len(node.table_columns))
         case plan.CatalogRows():
-            return replace(node, unused=_unused(node.columns, wanted))
+            return plan.CatalogRows(node.name, node.columns, node.key, node.settled, _unused(node.columns, wanted))
     return None
 
 

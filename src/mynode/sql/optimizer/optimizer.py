@@ -22,7 +22,7 @@ from mynode.sql.optimizer.narrow_rows import narrow_rows
 from mynode.sql.optimizer.normalize.barriers import with_guards
 from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import RULES, normalize
-from mynode.sql.optimizer.paths.search import choose_paths
+from mynode.sql.optimizer.paths.search import choose_paths, plainest_paths
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_query
 from mynode.sql.optimizer.unnest.stage import unnest
 from mynode.sql.plan.knowledge import Knowledge
@@ -44,7 +44,7 @@ def optimize(statement: plan.Plan, knowledge: Knowledge, without: Rule | None = 
 
     def with_paths(query: plan.QueryNode) -> plan.QueryNode:
         query = unnest(query, without)
-        query = query if without is choose_paths else choose_paths(query)
+        query = plainest_paths(query) if without is choose_paths else choose_paths(query)
         return rewrite_query(
             query, *(rule for rule in (keep_filtered, keep_results) if rule is not without), with_guards
         )

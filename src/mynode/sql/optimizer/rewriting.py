@@ -55,7 +55,7 @@ def column_for(value: Expression) -> PlanColumn:
     return replace(value.column, id=column.id) if isinstance(value, ColumnValue) else column
 
 
-def with_key(scan: plan.Scan) -> tuple[plan.Scan, PlanColumn]:
+def with_key[S: plan.Scan](scan: S) -> tuple[S, PlanColumn]:
     """The scan with a column for the key of each row, and that column. It tells equal rows apart."""
     key = scan.key or new_column("(key)", TEXT, nullable=False)
     return replace(scan, key=key), key
@@ -255,7 +255,10 @@ WITH_EXPRESSIONS: Final = (
 
 
 def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expression]) -> plan.QueryNode:
-    """The node with `change` applied to each of its own expressions, but not to those of its inputs."""
+    """The node with `change` applied to each of its own expressions, but not to those of its inputs.
+
+    It takes logical nodes: the keys of a `plan.PathScan` or a `plan.HashJoin` stay as they are.
+    """
     match node:
         case plan.ValueRows():
             return replace(node, rows=tuple(tuple(map(change, row)) for row in node.rows))
@@ -286,8 +289,7 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
         case plan.CatalogRows(key=(column, value)):
             return replace(node, key=(column, change(value)))
         case plan.Join():
-            keys = tuple((change(left), change(right)) for left, right in node.keys)
-            return replace(node, condition=node.condition and change(node.condition), keys=keys)
+            return replace(node, condition=node.condition and change(node.condition))
         case plan.Apply():
             return replace(
                 node, question=_changed_question(node.question, change), guard=node.guard and change(node.guard)

@@ -136,7 +136,8 @@ def known(value: Expression, nodes: Iterable[plan.QueryNode]) -> KnownColumn | N
     if used is None or (found := origin(used, nodes)) is None:
         return None
     scan = found[0]
-    paths = (each for each in scan.computed if value in each.keys and (not each.conditions or each.path == scan.path))
+    read = scan.path if isinstance(scan, plan.PathScan) else None
+    paths = (each for each in scan.computed if value in each.keys and (not each.conditions or each.path == read))
     return next(filter(None, (known_key(scan, each, each.keys.index(value)) for each in paths)), None)
 
 

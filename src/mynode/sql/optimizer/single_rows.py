@@ -11,7 +11,7 @@ from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.estimate import finds_single_rows
-from mynode.sql.optimizer.usable_paths import keys_of
+from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_volatile
 from mynode.sql.plan.parts import calls_volatile, expressions
 
@@ -32,7 +32,8 @@ def adds_no_rows(join: plan.Join | plan.LookupJoin) -> bool:
         return is_unique(join.right)
     sides = frozenset(join.left.columns), frozenset(join.right.columns)
     conditions = conjuncts(join.condition) if join.condition else ()
-    pairs = (*join.keys, *filter(None, (equated_sides(each, *sides) for each in conditions)))
+    keys = join.keys if isinstance(join, plan.HashJoin) else ()
+    pairs = (*keys, *filter(None, (equated_sides(each, *sides) for each in conditions)))
     return is_unique(join.right, {key for _, key in pairs} | _fixed(conditions))
 
 
@@ -48,10 +49,10 @@ def has_one_row(node: plan.QueryNode) -> bool:
 def is_unique(node: plan.QueryNode, given: Set[Expression] = frozenset()) -> bool:
     """Whether at most one row has any combination of the `given` values without a NULL."""
     match node:
-        case plan.Scan(access=plan.KeyPoints((_,))) if finds_single_rows(node):
+        case plan.PathScan(access=plan.KeyPoints((_,))) if finds_single_rows(node):
             return True
         case plan.Scan():
-            given = given | _fixed(node.settled)
+            given = given | _fixed(node.settled if isinstance(node, plan.PathScan) else ())
             return any(path.is_unique and given >= set(keys_of(node, path)) for path in access_paths(node.table))
         case plan.Filter():
             return is_unique(node.input, given | _fixed(conjuncts(node.condition)))

@@ -32,8 +32,8 @@ from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.scan import FirstRows, usual_first_rows
 from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.paths.orders import first_in_order, never_null
+from mynode.sql.optimizer.paths.usable_paths import computed_paths, keys_of, note_computed_paths
 from mynode.sql.optimizer.rewriting import rewrite_plan, rewrite_query
-from mynode.sql.optimizer.usable_paths import computed_paths, keys_of, note_computed_paths
 from mynode.sql.partitions.inheritance import counterpart
 from mynode.sql.partitions.pruning import Evaluate, Pruning
 from mynode.sql.partitions.tree import Node, forest, read_definition
@@ -64,9 +64,9 @@ def with_partition_scans(node: plan.Plan, tables: TableNames) -> plan.Plan:
 
     def rule(query: plan.QueryNode) -> plan.QueryNode:
         match query:
-            case plan.Scan(table=table) if table.partitioning is not None:
+            case plan.PathScan(table=table) if table.partitioning is not None:
                 return replace(query, partitions=PartitionScans(query, nodes[table.key], ()))
-            case plan.Filter(input=plan.Scan(table=table) as scan, kept=False) if table.partitioning is not None:
+            case plan.Filter(input=plan.PathScan(table=table) as scan, kept=False) if table.partitioning is not None:
                 own = set(scan.table_columns)
                 hints = [
                     part for part in conjuncts(query.condition) if not is_volatile(part) and columns_in(part) <= own
@@ -91,7 +91,7 @@ class PartitionScans:
         hints: conditions that are tested above the scan. They choose partitions and indexes.
     """
 
-    def __init__(self, scan: plan.Scan, root: Node, hints: Sequence[Expression]) -> None:
+    def __init__(self, scan: plan.PathScan, root: Node, hints: Sequence[Expression]) -> None:
         self._scan = scan
         self._root = root
         self._hints = hints
@@ -210,7 +210,7 @@ class PartitionScans:
         if leaf not in self._plans:
             scan = self._scan
             columns = tuple(self._columns[each.name] for each in leaf.table.columns)
-            own = plan.Scan(leaf.table, columns, scan.key, is_locked=scan.is_locked)
+            own = plan.PathScan(leaf.table, columns, scan.key, is_locked=scan.is_locked)
             rows = self._in_order(own, leaf) if scan.is_ordered else self._searched(own)
             if rows.columns != scan.columns:
                 values = [
@@ -220,7 +220,7 @@ class PartitionScans:
             self._plans[leaf] = rows
         return self._plans[leaf]
 
-    def _searched(self, own: plan.Scan) -> plan.QueryNode:
+    def _searched(self, own: plan.PathScan) -> plan.QueryNode:
         scan, condition = self._scan, conjunction(self._conditions)
         wanted = tuple(column for ordinal, column in enumerate(scan.columns) if ordinal not in scan.unused)
         rows = plan.Project(plan.Filter(own, condition) if condition else own, tuple(map(ColumnValue, wanted)), wanted)
@@ -235,7 +235,7 @@ class PartitionScans:
         rest = conjunction(tuple(part for part in conjuncts(node.condition) if part not in self._hints))
         return node.input if rest is None else plan.Filter(node.input, rest)
 
-    def _in_order(self, own: plan.Scan, leaf: Node) -> plan.QueryNode:
+    def _in_order(self, own: plan.PathScan, leaf: Node) -> plan.QueryNode:
         """The same access to the partition's index; a sort if the index was created ON ONLY the parent."""
         scan, name = self._scan, counterpart(self._path.name, self._root, leaf)
         own = replace(own, computed=computed_paths(own))

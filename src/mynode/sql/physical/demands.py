@@ -70,7 +70,7 @@ def demands_below(node: plan.QueryNode, demand: Demand) -> Iterable[tuple[plan.Q
                 second = Demand(second.is_whole, _ONE_ROW)
     if demand.looked_at is not None and (looked_at := _looked_at_below(node, demand.looked_at)) is not None:
         first = replace(first, looked_at=looked_at)
-        if isinstance(node, (plan.Join, plan.LookupJoin)):
+        if isinstance(node, (plan.HashJoin, plan.LookupJoin)):
             second = replace(second, looked_at=looked_at)
     return zip(below, (first, second), strict=False)
 
@@ -96,7 +96,7 @@ def _looked_at_below(node: plan.QueryNode, looked_at: Set[PlanColumn]) -> Set[Pl
             return columns_of(value for value, own in pairs if own in looked_at or not isinstance(value, ColumnValue))
         case plan.Filter() | plan.InitPlan() | plan.With():
             return looked_at | columns_of(expressions(node))
-        case plan.Apply() | plan.Join() | plan.LookupJoin():
+        case plan.Apply() | plan.HashJoin() | plan.LookupJoin():
             dates = {each for each in node.columns if each.type.base is DATE}  # A join may convert them for vectors.
             return looked_at | dates | columns_of(expressions(node)) | outer_columns(inputs(node)[1])
     return None

@@ -30,7 +30,7 @@ def shown_scan(scan: Scan | VectorScan) -> Shown:
     title = f"{kind}{' Backward' if reverse else ''} using {path.name} on {name}"
     direction = "Backward" if reverse else "Forward"
     facts = {"Node Type": kind, "Scan Direction": direction, "Index Name": path.name, **facts}
-    computed = scan.origin.computed if isinstance(scan.origin, plan.Scan) else ()
+    computed = scan.origin.computed if isinstance(scan.origin, plan.PathScan) else ()
     names = next((list(map(describe, each.keys)) for each in computed if each.path == path), None)
     if names is None:
         names = [column.expression or table.columns[column.ordinal].name for column in path.columns]

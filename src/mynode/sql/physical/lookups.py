@@ -30,7 +30,7 @@ class Lookup(Frozen):
         bounds: if it reads a range of the next column, the same for all outer rows: the comparisons with its ends.
     """
 
-    scan: plan.Scan
+    scan: plan.PathScan
     path: AccessPath
     keys: list[tuple[Expression, ColumnValue]]
     conditions: list[Expression]
@@ -52,7 +52,7 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool 
         elif node.values != tuple(map(ColumnValue, node.columns)):
             return None
         node = node.input
-    if not isinstance(node, plan.Scan) or (path := node.path) is None or path not in access_paths(node.table):
+    if not isinstance(node, plan.PathScan) or (path := node.path) is None or path not in access_paths(node.table):
         return None
     needs_order = node.is_ordered and (node.reverse or not in_order)
     if node.table.partitioning is not None or needs_order or (node.key is not None and not with_keys):

@@ -16,6 +16,7 @@ from typing import Final, assert_never
 
 from msgspec.structs import replace
 
+from mynode.base.invariant import unreachable
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.paths.costs import left_goes_first
@@ -104,7 +105,7 @@ class Lowering:
     def at_once(self, node: plan.QueryNode) -> RowNode | None:
         """The input of an `AtOnce`, if the query reads one row by its key, and only filters, projects and limits it."""
         match node:
-            case plan.Scan() if is_single_row(node):
+            case plan.PathScan() if is_single_row(node):
                 return lowered_scan(node, SOME_ROWS)
             case plan.Filter() if source := self.at_once(node.input):
                 return physical.Compute(node, source, node.condition, None)
@@ -125,7 +126,7 @@ class Lowering:
 
     def _lowered(self, node: plan.QueryNode, demand: Demand, below: Sequence[RowNode]) -> RowNode:
         match node:
-            case plan.Scan():
+            case plan.PathScan():
                 scan = self._scan(node, demand)
                 return physical.BeforeStatement(node, scan) if self.calls_writers else scan
             case plan.Filter(kept=True):
@@ -147,7 +148,7 @@ class Lowering:
                 return physical.TiedLimit(node, below[0], (node.limit, node.offset), node.keys, node.is_dense)
             case plan.Aggregation():
                 return self._aggregate(node, below[0])
-            case plan.Join(kind, _, _, condition, keys):
+            case plan.HashJoin(kind, _, _, condition, keys):
                 first, keeps = left_goes_first(node), _keeps_table(node)
                 return physical.HashJoin(node, below[0], below[1], kind, keys, condition, first, keeps)
             case plan.LookupJoin():
@@ -190,9 +191,11 @@ class Lowering:
                 )
             case plan.WithScan():
                 return physical.WithScan(node, node.name, node.key, node.picked)
+            case plan.Scan() | plan.Join():
+                unreachable("the search has chosen how it runs")
         assert_never(node)
 
-    def _scan(self, node: plan.Scan, demand: Demand) -> RowNode:
+    def _scan(self, node: plan.PathScan, demand: Demand) -> RowNode:
         budget = self._budgets.pop(id(node), None)
         if node.partitions is None:
             scan = lowered_scan(node, demand)
@@ -245,7 +248,7 @@ def _filtered(node: plan.Filter, source: RowNode) -> RowNode:
         case physical.Scan():
             source = replace(source, prefilter=prefilter(source, node.condition))
     match node.input:
-        case plan.Scan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
+        case plan.PathScan(search=plan.IndexSearch(exactly=exactly, condition=done), partitions=None) if exactly:
             condition = conjunction(tuple(each for each in conjuncts(node.condition) if each != done))
     return physical.Compute(node, source, condition, None)
 
@@ -261,7 +264,7 @@ def _projected(node: plan.Project, source: RowNode) -> RowNode:
     return physical.Compute(node, source, None, None if is_identity else node.values)
 
 
-def _keeps_table(node: plan.Join) -> bool:
+def _keeps_table(node: plan.HashJoin) -> bool:
     """Whether a join runs for each outer row, but always with the same rows and keys on its right side."""
     if node.kind is plan.JoinKind.FULL or not outer_columns(node) or outer_columns_of(key for _, key in node.keys):
         return False

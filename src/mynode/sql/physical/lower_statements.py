@@ -186,7 +186,7 @@ def _ignores_later_writes(node: plan.QueryNode, *, in_any_order: bool) -> bool:
     match node:
         case plan.Filter() | plan.Project() | plan.Limit():
             return _ignores_later_writes(node.input, in_any_order=in_any_order and not isinstance(node, plan.Limit))
-        case plan.Scan(path=path, access=access, search=None, partitions=None):
+        case plan.PathScan(path=path, access=access, search=None, partitions=None):
             is_one_range = isinstance(access, (plan.FullScan, plan.KeyRange)) or (
                 isinstance(access, plan.KeyPoints) and len(access.keys) == 1
             )

@@ -52,7 +52,8 @@ def lowered_part(top: plan.QueryNode, lower_rows: LowerRows) -> RowNode:
 
 def _used(node: plan.QueryNode) -> set[PlanColumn]:
     """The node's columns, without those of scans that the plan does not use."""
-    return set(node.columns) - {scan.table_columns[ordinal] for scan in table_scans(node) for ordinal in scan.unused}
+    scans = (each for each in table_scans(node) if isinstance(each, plan.PathScan))
+    return set(node.columns) - {scan.table_columns[ordinal] for scan in scans for ordinal in scan.unused}
 
 
 def by_identity[T](lower: Callable[[plan.QueryNode], T]) -> Callable[[plan.QueryNode], T]:
@@ -69,23 +70,23 @@ class _Part:
         wanted = needed & set(node.columns)
         if has_vector_form(node):
             return self._lowered(node, wanted)
-        if not (isinstance(node, plan.Scan) and fetches_many(node)):
+        if not (isinstance(node, plan.PathScan) and fetches_many(node)):
             return physical.ToVectors(node, self._rows(node, True), wanted)
         index, table = lowered_scan(node, ALL_ROWS), _scan_instead(node, node.settled, wanted)
         return physical.VectorIndexScan(node, physical.ToVectors(node, index, wanted), index, table)
 
     def _lowered(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> VectorNode:
         match node:
-            case plan.Scan(partitions=None):
+            case plan.PathScan(partitions=None):
                 return _scan(node, wanted)
-            case plan.Scan(partitions=partitions) if partitions is not None:
+            case plan.PathScan(partitions=partitions) if partitions is not None:
                 plan_of = by_identity(lambda own: self.input(own, wanted))
                 return physical.VectorAppend(node, node.table, partitions, plan_of)
             case plan.WithScan():
                 return physical.VectorWithScan(node, physical.WithScan(node, node.name, node.key, node.picked), wanted)
             case plan.Barrier():
                 return physical.VectorBarrier(node, self.input(node.input, wanted), node.first, node.guards)
-            case plan.Filter(plan.Scan(partitions=None) as scan) if has_vector_form(scan):
+            case plan.Filter(plan.PathScan(partitions=None) as scan) if has_vector_form(scan):
                 return physical.VectorFilter(node, _filtered_scan(node, scan, wanted), node.condition)
             case plan.Filter(below, condition):
                 return physical.VectorFilter(node, self.input(below, wanted | columns_of([condition])), condition)
@@ -100,7 +101,7 @@ class _Part:
                 grouping = physical.Grouping(node.keys, node.aggregates, node.columns)
                 source = self.input(node.input, columns_of(expressions(node)))
                 return physical.VectorAggregate(node, source, sorted_grouping(node) if sorts_groups(node) else grouping)
-            case plan.Join(kind, left, right, condition, keys):
+            case plan.HashJoin(kind, left, right, condition, keys):
                 matching = physical.Matching(kind, keys, condition, left.columns, right.columns, wanted)
                 sides = self.input(left, _needed(matching)), self.input(right, _needed(matching))
                 return physical.VectorHashJoin(node, *sides, matching, left_goes_first(node))
@@ -129,7 +130,7 @@ class _Part:
 
 
 def _scan(
-    node: plan.Scan,
+    node: plan.PathScan,
     wanted: Set[PlanColumn],
     prefilter: physical.VectorPrefilter | None = None,
     *,
@@ -142,7 +143,7 @@ def _scan(
 
 
 def _filtered_scan(
-    node: plan.Filter, scan: plan.Scan, wanted: Set[PlanColumn], *, is_recorded: bool = True
+    node: plan.Filter, scan: plan.PathScan, wanted: Set[PlanColumn], *, is_recorded: bool = True
 ) -> physical.VectorScan:
     """The scan below a filter. It gets a prefilter if few rows pass, and decoding the other columns would be costly."""
     tested = columns_of([node.condition])
@@ -155,7 +156,7 @@ def _filtered_scan(
 
 
 def _scan_instead(
-    lookups: plan.Scan, conditions: Sequence[Expression], wanted: Set[PlanColumn]
+    lookups: plan.PathScan, conditions: Sequence[Expression], wanted: Set[PlanColumn]
 ) -> physical.ScanInstead:
     table = replace(lookups, path=None, access=plan.FullScan(), settled=())
     rows: VectorNode

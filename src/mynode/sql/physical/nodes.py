@@ -59,7 +59,7 @@ def batch_inputs(node: RowNode) -> list[RowNode]:
 
 
 class TableAccess(Node):
-    """Reads the `access` of a path, or the whole table if `path` is None. See `plan.Scan`."""
+    """Reads the `access` of a path, or the whole table if `path` is None. See `plan.PathScan`."""
 
     table: Table
     table_columns: tuple[PlanColumn, ...]
@@ -108,7 +108,7 @@ class RowBudget(Frozen, eq=False):
 
 
 class Scan(TableAccess):
-    """The rows of a table. For `key`, `reverse`, `search` and `is_locked`, see `plan.Scan`.
+    """The rows of a table. For `key`, `reverse`, `search` and `is_locked`, see `plan.PathScan`.
 
     Attributes:
         decoded: the ordinals of the columns that an operator looks at.

@@ -33,7 +33,7 @@ _FEW_PASS: Final = 0.35
 _MEMBERS: Final = ("->", "->>", "#>", "#>>")
 
 
-def lowered_scan(node: plan.Scan, demand: Demand) -> Scan:
+def lowered_scan(node: plan.PathScan, demand: Demand) -> Scan:
     """The scan of a table without partitions."""
     used, passed = frozenset(node.used), frozenset[int]()
     if (looked_at := demand.looked_at) is not None:
@@ -60,7 +60,7 @@ def lowered_scan(node: plan.Scan, demand: Demand) -> Scan:
     )
 
 
-def _reads(node: plan.Scan) -> Reads:
+def _reads(node: plan.PathScan) -> Reads:
     if node.bare:
         return Reads.NOTHING
     if node.path is None or node.path.is_primary:
@@ -68,7 +68,7 @@ def _reads(node: plan.Scan) -> Reads:
     return Reads.ENTRIES if node.is_index_only else Reads.FETCHED_RECORDS
 
 
-def first_batch(node: plan.Scan, demand: Demand) -> FirstBatch | None:
+def first_batch(node: plan.PathScan, demand: Demand) -> FirstBatch | None:
     """Behind a filter, a further batch would cost more than a few more rows in the order of their table."""
     return None if demand.is_filtered and (node.path is None or node.path.is_primary) else demand.first_batch
 
@@ -76,7 +76,7 @@ def first_batch(node: plan.Scan, demand: Demand) -> FirstBatch | None:
 def is_single_row(node: plan.QueryNode) -> bool:
     """Whether it is the scan of one key of a unique path."""
     match node:
-        case plan.Scan(path=path, access=plan.KeyPoints((key,), ()), partitions=None) if path is not None:
+        case plan.PathScan(path=path, access=plan.KeyPoints((key,), ()), partitions=None) if path is not None:
             return path.is_unique and len(key) == len(path.columns)
     return False
 
@@ -95,7 +95,7 @@ def prefilter(scan: Scan, condition: Expression) -> Prefilter | None:
 def _on_vectors(scan: Scan, conditions: Sequence[Expression]) -> VectorScan | None:
     """For a statement that changes or locks a few rows of a large table, and reads all of it to find them."""
     table = scan.origin
-    if not isinstance(table, plan.Scan) or table.table_rows <= vector_forms.LARGE_ROWS:
+    if not isinstance(table, plan.PathScan) or table.table_rows <= vector_forms.LARGE_ROWS:
         return None
     if scan.path is not None or scan.search is not None or not scan.is_read_whole:
         return None

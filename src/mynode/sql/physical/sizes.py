@@ -15,7 +15,7 @@ _OBJECT_BYTES: Final = 60
 """What a Python object and its place in a vector take, besides the value."""
 
 
-def object_bytes(scan: plan.Scan, columns: Set[PlanColumn]) -> float:
+def object_bytes(scan: plan.PathScan, columns: Set[PlanColumn]) -> float:
     """About how much memory the different values of these columns take, unless they are kept as numbers."""
     statistics = scan.knowledge and scan.knowledge.statistics.get(scan.table.id)
     stored = (each for each, own in zip(scan.table.columns, scan.table_columns, strict=True) if own in columns)

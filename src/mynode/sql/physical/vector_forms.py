@@ -25,7 +25,7 @@ from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.normalize.barriers import computes_keys
-from mynode.sql.optimizer.usable_paths import keys_of
+from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.lookups import lookup_of
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
@@ -48,7 +48,7 @@ KEPT_ROW_US: Final = 0.01
 _ROW_US: Final = 0.5
 """That of a row in the operators for rows."""
 
-_WITHOUT_WORK: Final = (plan.Scan, plan.Project, plan.Barrier, plan.Limit)
+_WITHOUT_WORK: Final = (plan.PathScan, plan.Project, plan.Barrier, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
 
@@ -72,7 +72,7 @@ def begins_part(node: plan.QueryNode, *, is_read_whole: bool) -> bool:
 def _is_large_source(node: plan.QueryNode) -> bool:
     """Whether the node reads many rows of a table or of a WITH query, or finds as many by look-ups."""
     match node:
-        case plan.Scan() if node.table_rows > LARGE_ROWS and has_vector_form(node):
+        case plan.PathScan() if node.table_rows > LARGE_ROWS and has_vector_form(node):
             return isinstance(node.access, plan.FullScan) or estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
         case plan.LookupJoin() if (node.rows or 0) > LARGE_ROWS:
             return (lookup := lookup_of(node)) is not None and lookup.scan.table_rows > LARGE_ROWS
@@ -80,7 +80,7 @@ def _is_large_source(node: plan.QueryNode) -> bool:
 
 
 def _uses_few_columns(node: plan.QueryNode) -> bool:
-    return not isinstance(node, plan.Scan) or 3 * len(node.unused) >= 2 * len(node.table_columns)
+    return not isinstance(node, plan.PathScan) or 3 * len(node.unused) >= 2 * len(node.table_columns)
 
 
 def _sorts_vectors(node: plan.Sort) -> bool:
@@ -98,7 +98,12 @@ def _fetching(node: plan.QueryNode) -> list[plan.QueryNode]:
 
 def fetches_many(node: plan.QueryNode) -> bool:
     """Whether the node is the scan of an index, and a scan of its table's columns might be faster."""
-    if not isinstance(node, plan.Scan) or node.table_rows <= LARGE_ROWS or node.path is None or node.path.is_primary:
+    if (
+        not isinstance(node, plan.PathScan)
+        or node.table_rows <= LARGE_ROWS
+        or node.path is None
+        or node.path.is_primary
+    ):
         return False
     if node.is_ordered or node.bare or node.key is not None or not _is_stored(node):
         return False
@@ -144,7 +149,7 @@ def _aggregates_table(node: plan.QueryNode) -> bool:
     below = node.input if isinstance(node, plan.Aggregation) and not node.keys else None
     while isinstance(below, (plan.Filter, plan.Project)) and has_vector_form(below):
         below = below.input
-    return isinstance(below, plan.Scan) and below.partitions is None
+    return isinstance(below, plan.PathScan) and below.partitions is None
 
 
 def _has_work(node: plan.QueryNode) -> bool:
@@ -163,9 +168,9 @@ def _is_too_deep(top: plan.QueryNode) -> bool:
 def _paired(part: Sequence[plan.QueryNode]) -> Iterator[plan.QueryNode]:
     """The whole tables anywhere below a join that tests many pairs. It pays to turn its inputs into vectors again."""
     for join in part:
-        is_tested = isinstance(join, plan.Join) and not join.keys and join.condition is not None
+        is_tested = isinstance(join, plan.HashJoin) and not join.keys and join.condition is not None
         if is_tested and prod(map(estimated_rows, inputs(join))) > _ESTIMATE_ERROR * LARGE_ROWS:
-            yield from (each for each in nodes(join) if isinstance(each, plan.Scan) and each.path is None)
+            yield from (each for each in nodes(join) if isinstance(each, plan.PathScan) and each.path is None)
 
 
 def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
@@ -182,9 +187,9 @@ def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
 def has_vector_form(node: plan.QueryNode) -> bool:
     """Whether there is an operator on vectors for this node."""
     match node:
-        case plan.Scan(partitions=partitions) if partitions is not None:
+        case plan.PathScan(partitions=partitions) if partitions is not None:
             return node.key is None and not node.is_ordered and not finds_single_rows(node)
-        case plan.Scan():
+        case plan.PathScan():
             is_in_order = node.path is None or node.path.is_primary or node.bare
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
             has_ranges = isinstance(node.access, plan.FullScan) or bool(simple_ranges(node.access))
@@ -201,7 +206,7 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             return not (node.guards and computes_keys(node))
         case plan.Distinct():
             return bool(node.columns)
-        case plan.Join():
+        case plan.HashJoin():
             # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
             is_fast = all(kind_of(each.type) for each in columns_of(expressions(node)))
             is_of_rows = _has_more_rows(node.left, node.right) or _has_more_rows(node.right, node.left)
@@ -226,17 +231,17 @@ def _tests_all_numbers(node: plan.Filter) -> bool:
     """Whether each run would test all rows of a table, using only columns of numbers or times."""
     are_numbers = all(kind_of(each.type) for each in columns_of([node.condition]))
     rows = node.input.input if isinstance(node.input, plan.Project) else node.input
-    return isinstance(rows, plan.Scan) and rows.path is None and are_numbers and not looked_up(node.condition)[0]
+    return isinstance(rows, plan.PathScan) and rows.path is None and are_numbers and not looked_up(node.condition)[0]
 
 
 def _has_more_rows(side: plan.QueryNode, other: plan.QueryNode) -> bool:
     """Whether a side has rows to change, and so many that turning them into vectors would cost more than it saves."""
     scan = side.input if isinstance(side, plan.Filter) else side
-    has_keys = isinstance(scan, plan.Scan) and scan.key is not None
+    has_keys = isinstance(scan, plan.PathScan) and scan.key is not None
     return has_keys and estimated_rows(side) > max(LARGE_ROWS, 2 * estimated_rows(other))
 
 
-def _is_stored(scan: plan.Scan) -> bool:
+def _is_stored(scan: plan.PathScan) -> bool:
     return scan.table.partitioning is None and scan.partitions is None
 
 
@@ -270,7 +275,7 @@ def ignores_order(call: AggregateCall) -> bool:
     return is_exact and call.aggregate.name in ("sum", "avg", "min", "max")
 
 
-def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
+def picked_columns(node: plan.QueryNode) -> tuple[plan.PathScan, list[int]] | None:
     """If the node only picks columns of a scan that may be large: the scan, and the ordinals of these columns.
 
     All records must have these columns, and `decoding` must be able to walk up to them.
@@ -278,7 +283,7 @@ def picked_columns(node: plan.QueryNode) -> tuple[plan.Scan, list[int]] | None:
     scan, values = (
         (node.input, node.values) if isinstance(node, plan.Project) else (node, map(ColumnValue, node.columns))
     )
-    if not (isinstance(scan, plan.Scan) and _is_large_source(scan) and _is_stored(scan)) or scan.bare:
+    if not (isinstance(scan, plan.PathScan) and _is_large_source(scan) and _is_stored(scan)) or scan.bare:
         return None
     stored: list[Expression] = [ColumnValue(each) for each in scan.table_columns]
     ordinals = [stored.index(value) if value in stored else -1 for value in values]

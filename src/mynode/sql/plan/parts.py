@@ -53,7 +53,7 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
         case plan.ValueRows(rows):
             for row in rows:
                 yield from row
-        case plan.Scan(access=access, search=search):
+        case plan.PathScan(access=access, search=search):
             yield from _expressions_of_access(access)
             yield from () if search is None else search.values
         case plan.CatalogRows(key=(_, value)):
@@ -80,8 +80,9 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from aggregates
         case plan.Windowed(calls=calls):
             yield from calls
-        case plan.Join(condition=condition, keys=pairs):
-            yield from (part for pair in pairs for part in pair)
+        case plan.Join(condition=condition):
+            if isinstance(node, plan.HashJoin):
+                yield from (part for pair in node.keys for part in pair)
             if condition is not None:
                 yield condition
         case plan.WithScan(run=run) if run is not None:
@@ -159,7 +160,7 @@ def tested_columns(top: plan.QueryNode) -> set[PlanColumn]:
     """The columns by which the scans, filters and joins among the `nodes` choose rows."""
     testing = (node for node in nodes(top) if isinstance(node, (plan.Scan, plan.Filter, plan.Join)))
     return columns_of(
-        each for node in testing for each in (node.settled if isinstance(node, plan.Scan) else expressions(node))
+        each for node in testing for each in (node.settled if isinstance(node, plan.PathScan) else expressions(node))
     )
 
 
@@ -329,8 +330,3 @@ def locks_for_each_row(node: plan.QueryNode) -> bool:
     functions = (part.function for value in values for part in walk(value) if isinstance(part, Call))
     locks = "pg_try_advisory_" if isinstance(node, plan.Filter) else ("pg_try_advisory_", "lock_row")
     return any(function.volatile and function.name.startswith(locks) for function in functions)
-
-
-def is_plain_left_join(node: plan.Join | plan.LookupJoin) -> bool:
-    """Whether it is a left join, and a LATERAL may as well run for fewer of its left rows, or in another order."""
-    return node.kind is plan.JoinKind.LEFT and (isinstance(node, plan.Join) or not is_volatile_plan(node.right))

@@ -20,6 +20,8 @@ from enum import Enum
 from math import prod
 from typing import Any, Final, Protocol, TypeAlias
 
+from msgspec.structs import astuple
+
 from mynode.base.frozen import Frozen
 from mynode.relation.covering import covered
 from mynode.relation.paths import AccessPath
@@ -233,51 +235,65 @@ class PartitionScans(Protocol):
         """The operator of the scan, on rows or on vectors. `build` makes that of a partition's plan."""
 
 
-@dataclass(frozen=True, slots=True)
-class Scan:
-    """Rows of a table, with all its columns.
+class Scan(Frozen):
+    """All rows of a table, with all its columns. The search for paths replaces it by a `PathScan`.
 
     Attributes:
         key: an additional last column with the row's key in storage, for statements that change the row.
-        path: the access path that `access` refers to and that gives the order of the rows. None: the whole table in
-            the order of storage, which is that of the primary key if it has one.
-        access: which part of the path is read.
-        settled: conditions that all rows of `access` pass. They are not tested again.
+        is_locked: whether the statement changes or locks the rows; see `mvcc.recheck`.
+        computed: the table's indexes on expressions and its partial indexes (see `optimizer.paths.usable_paths`).
         table_rows: about how many rows the table has (see `optimizer.assumptions`).
         knowledge: the statistics of the plan's tables.
-        is_ordered: whether a node above relies on the order of the rows.
-        reverse: whether the path is read backwards.
-        bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
-        unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
-        computed: the table's indexes on expressions and its partial indexes (see `optimizer.usable_paths`).
-        search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
-        is_locked: whether the statement changes or locks the rows; see `mvcc.recheck`.
-        partitions: reads the rows of a partitioned table. It is set after the optimizer.
     """
 
     table: Table
     table_columns: tuple[PlanColumn, ...]
     key: PlanColumn | None = None
-    path: AccessPath | None = None
-    access: Access = field(default_factory=FullScan)
-    settled: tuple[Expression, ...] = field(default=(), compare=False)
-    table_rows: float = field(default=UNKNOWN_ROWS, compare=False)
-    knowledge: Knowledge | None = field(default=None, compare=False, repr=False)
-    is_ordered: bool = False
-    reverse: bool = False
-    bare: bool = False
-    unused: frozenset[int] = field(default=frozenset(), compare=False)
-    computed: tuple[ComputedPath, ...] = field(default=(), compare=False)
-    search: IndexSearch | None = None
     is_locked: bool = False
-    partitions: PartitionScans | None = field(default=None, compare=False)
+    computed: tuple[ComputedPath, ...] = ()
+    table_rows: float = UNKNOWN_ROWS
+    knowledge: Knowledge | None = None
 
     @property
     def columns(self) -> tuple[PlanColumn, ...]:
-        """The table's columns, and `key` if it is given; none if `bare`."""
-        if self.bare:
-            return ()
+        """The table's columns, and `key` if it is given."""
         return self.table_columns if self.key is None else (*self.table_columns, self.key)
+
+    def of_whole_table(self) -> PathScan:
+        """The plainest way to read it."""
+        return PathScan(*astuple(self)[: len(Scan.__struct_fields__)])
+
+
+class PathScan(Scan):
+    """The rows in a part of one access path of the table.
+
+    Attributes:
+        path: the access path that `access` refers to and that gives the order of the rows. None: the whole table in
+            the order of storage, which is that of the primary key if it has one.
+        access: which part of the path is read.
+        settled: conditions that all rows of `access` pass. They are not tested again.
+        is_ordered: whether a node above relies on the order of the rows.
+        reverse: whether the path is read backwards.
+        bare: only the number of rows matters: they have no columns, and are counted in an index if one is read.
+        unused: the ordinals of columns that no node above looks at. Their values need not be decoded.
+        search: lets a scan without a `path` skip rows that a filter above it would reject anyway.
+        partitions: reads the rows of a partitioned table. It is set after the optimizer.
+    """
+
+    path: AccessPath | None = None
+    access: Access = FullScan()
+    settled: tuple[Expression, ...] = ()
+    is_ordered: bool = False
+    reverse: bool = False
+    bare: bool = False
+    unused: frozenset[int] = frozenset()
+    search: IndexSearch | None = None
+    partitions: PartitionScans | None = None
+
+    @property
+    def columns(self) -> tuple[PlanColumn, ...]:
+        """Those of a `Scan`; none if `bare`."""
+        return () if self.bare else super().columns
 
     @property
     def used(self) -> set[int]:
@@ -475,20 +491,12 @@ ONE_SIDED: Final = (JoinKind.SEMI, JoinKind.ANTI)
 
 @dataclass(frozen=True, slots=True)
 class Join:
-    """Pairs of rows for which the condition is TRUE, or all pairs if it is None. The left columns come first.
-
-    Attributes:
-        keys: pairs (left expression, right expression) that must also be equal. The executor puts the right side into
-            a hash table by them. The search takes them out of the condition.
-        rows: about how many rows it returns, if a rule has estimated them.
-    """
+    """Pairs of rows for which the condition is TRUE, or all pairs if it is None. The left columns come first."""
 
     kind: JoinKind
     left: QueryNode
     right: QueryNode
     condition: Expression | None
-    keys: tuple[tuple[Expression, Expression], ...] = ()
-    rows: float | None = field(default=None, compare=False)
     columns: tuple[PlanColumn, ...] = field(init=False, compare=False, repr=False)
 
     def __post_init__(self) -> None:
@@ -496,10 +504,23 @@ class Join:
 
 
 @dataclass(frozen=True, slots=True)
+class HashJoin(Join):
+    """A join that holds its right side in a hash table. The search for paths replaces a `Join` by it or by look-ups.
+
+    Attributes:
+        keys: pairs (left expression, right expression) that must also be equal. Without any, every pair is tested.
+        rows: about how many rows it returns, if the search has estimated them.
+    """
+
+    keys: tuple[tuple[Expression, Expression], ...] = ()
+    rows: float | None = field(default=None, compare=False)
+
+
+@dataclass(frozen=True, slots=True)
 class LookupJoin:
     """A join that runs its right side for each row of the left side. It sees the left columns as `OuterValue`s.
 
-    The right side contains the whole condition. `rows` has the same meaning as in `Join`.
+    The right side contains the whole condition. `rows` has the same meaning as in `HashJoin`.
     """
 
     kind: JoinKind

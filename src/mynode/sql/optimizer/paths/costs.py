@@ -98,7 +98,7 @@ _LOCKED: Final = 10_000.0
 _WHOLE_TABLE: Final = 3_000.0
 _NOTED: Final = 0.2
 """Having a whole table in the read set: once, and for each of its rows."""
-_WRITERS: Final = 10
+_WRITERS: Final = 3
 """The read set of rows to change or lock counts so many times, because such a transaction can always conflict."""
 
 _VECTOR_GAIN: Final = 4
@@ -133,7 +133,7 @@ def cost_of(node: plan.QueryNode) -> Cost:
     """The cost of running a node and everything below it once."""
     rows = estimated_rows(node)
     match node:
-        case plan.Scan():
+        case plan.PathScan():
             start, work, read_set = _scan_costs(node)
             return Cost(start, start + work + read_set, rows)
         case plan.Filter():
@@ -142,7 +142,7 @@ def cost_of(node: plan.QueryNode) -> Cost:
             return below.plus(_bulk(below.rows) * _PAIRED + below.rows * calls, rows)
         case plan.Project() | plan.Barrier():
             return cost_of(node.input)
-        case plan.Join():
+        case plan.HashJoin():
             return hash_join_cost(cost_of(node.left), cost_of(node.right), rows, has_keys=bool(node.keys))
         case plan.LookupJoin():
             left = cost_of(node.left)
@@ -182,7 +182,7 @@ def _bulk(rows: float) -> float:
 
 
 @memoized
-def _scan_costs(scan: plan.Scan) -> tuple[float, float, float]:
+def _scan_costs(scan: plan.PathScan) -> tuple[float, float, float]:
     """The cost of starting the scan, of its work, and of its read set."""
     rows, is_known, access = estimated_rows(scan), has_statistics(scan), scan.access
     is_whole = isinstance(access, plan.FullScan) and scan.search is None and rows >= scan.table_rows
@@ -199,13 +199,13 @@ def _scan_costs(scan: plan.Scan) -> tuple[float, float, float]:
     return RUN * starts, work, _cost_of_read_set(scan, inf if is_whole else read)
 
 
-def _cost_of_read_set(scan: plan.Scan, rows: float) -> float:
+def _cost_of_read_set(scan: plan.PathScan, rows: float) -> float:
     """A table without statistics may be far larger by the time the plan runs."""
     size = scan.table_rows if has_statistics(scan) else max(scan.table_rows, plan.UNKNOWN_ROWS)
     return min(1, rows / size) * (_WHOLE_TABLE + size * _NOTED) * (_WRITERS if scan.is_locked else 1)
 
 
-def _cost_of_rows(scan: plan.Scan, rows: float, *, is_known: bool) -> float:
+def _cost_of_rows(scan: plan.PathScan, rows: float, *, is_known: bool) -> float:
     if scan.fetches or scan.search is not None:
         return rows * _FETCHED
     if not is_known:
@@ -218,7 +218,7 @@ def _cost_of_rows(scan: plan.Scan, rows: float, *, is_known: bool) -> float:
     return _bulk(rows) * _READ + rows * long_values * _DECODED
 
 
-def _seeks(scan: plan.Scan) -> int:
+def _seeks(scan: plan.PathScan) -> int:
     """How many keys or ranges it searches for."""
     match scan.access:
         case plan.KeyPoints(parts) | plan.KeyRanges(parts):
@@ -228,7 +228,7 @@ def _seeks(scan: plan.Scan) -> int:
     return 1
 
 
-def _sifting(scan: plan.Scan, grid: plan.KeyGrid) -> tuple[float, float]:
+def _sifting(scan: plan.PathScan, grid: plan.KeyGrid) -> tuple[float, float]:
     """How often the scan jumps, and how many keys it tests.
 
     It tests the keys up to some column, and jumps once for each combination of the columns before that one. The jump
@@ -270,7 +270,7 @@ def routine_calls(condition: Expression) -> int:
 
 
 def hash_join_cost(left: Cost, right: Cost, rows: float, *, has_keys: bool) -> Cost:
-    """The cost of a `plan.Join` that returns so many rows. Without keys, it tests every pair."""
+    """The cost of a `plan.HashJoin` that returns so many rows. Without keys, it tests every pair."""
     built = right.total + _bulk(right.rows) * _HASHED
     matched = _bulk(left.rows) * _PROBED if has_keys else left.rows * right.rows * _TRIED
     return Cost(built + left.startup, built + left.total + matched + _bulk(rows) * _PAIRED, rows)
@@ -280,7 +280,7 @@ def lookup_join_cost(left: Cost, kind: plan.JoinKind, lookup: plan.QueryNode, ro
     """The cost of a `plan.LookupJoin` that returns so many rows. A semi or anti join needs one row of each look-up."""
     right, scan, runs = cost_of(lookup), below_filter(lookup), left.rows
     each = max(RUN, right.until(fraction_of(1, right.rows))) if kind in plan.ONE_SIDED else right.total
-    if isinstance(scan, plan.Scan) and kind not in plan.ONE_SIDED:
+    if isinstance(scan, plan.PathScan) and kind not in plan.ONE_SIDED:
         each -= RUN - LEAST_LOOKUP if can_batch(scan) and has_statistics(scan) else 0
         if isinstance(scan.access, plan.KeyPoints) and not finds_single_rows(scan):
             # Several columns often find more rows than the product of their shares predicts.
@@ -304,15 +304,17 @@ def _apply_cost(left: Cost, node: plan.Apply) -> Cost:
     return Cost(left.startup + each, left.total + each + left.rows * _ASKED, left.rows)
 
 
-def can_batch(scan: plan.Scan) -> bool:
+def can_batch(scan: plan.PathScan) -> bool:
     """Whether a join can do this scan's look-ups for many rows at once; see `execution.lookups`."""
     match scan:
-        case plan.Scan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) if scan.table.partitioning is None:
+        case plan.PathScan(access=plan.KeyPoints((_,), ()), path=AccessPath() as path) if (
+            scan.table.partitioning is None
+        ):
             return scan.key is None or (path.is_primary and finds_single_rows(scan))
     return False
 
 
-def left_goes_first(node: plan.Join) -> bool:
+def left_goes_first(node: plan.HashJoin) -> bool:
     """Whether a hash join should first see if its left side has rows.
 
     A left or anti join reads that side anyway. An inner or semi join needs neither side if the other one is empty. It
@@ -343,7 +345,7 @@ def fraction_for(node: plan.Limit | plan.TiedLimit) -> float:
     wanted = wanted_rows((node.limit, node.offset), knowledge)
     if isinstance(node, plan.TiedLimit):
         wanted += tied_rows(node.keys, node.input) * (wanted if node.is_dense else 1)
-    return fraction_of(wanted / (UNEVEN if isinstance(node.input, plan.Scan) else 1), estimated_rows(node.input))
+    return fraction_of(wanted / (UNEVEN if isinstance(node.input, plan.PathScan) else 1), estimated_rows(node.input))
 
 
 def wanted_rows(counts: Sequence[Expression | None], knowledge: Knowledge | None) -> float:

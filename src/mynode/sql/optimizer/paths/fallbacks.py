@@ -77,17 +77,17 @@ def _may_read_more(limit: plan.Limit | plan.TiedLimit) -> bool:
     return any(isinstance(each, rejecting) for each in nodes(limit))
 
 
-def counted_scans(node: plan.QueryNode) -> list[plan.Scan]:
+def counted_scans(node: plan.QueryNode) -> list[plan.PathScan]:
     """The scans whose rows count against a budget."""
     return [scan for scan, _ in _scans_and_runs(node)]
 
 
-def _scans_and_runs(top: plan.QueryNode) -> Iterator[tuple[plan.Scan, float]]:
+def _scans_and_runs(top: plan.QueryNode) -> Iterator[tuple[plan.PathScan, float]]:
     """The scans with which the plan begins, and those of its look-ups that can find many rows. With their runs."""
     waiting = [(top, 1.0)]
     for node, runs in waiting:  # the list grows during the loop
         match node:
-            case plan.Scan() if not finds_single_rows(node):
+            case plan.PathScan() if not finds_single_rows(node):
                 yield node, runs
             case plan.LookupJoin(left=left, right=repeated) | plan.Apply(left, repeated):
                 waiting += [(left, runs), (repeated, runs * estimated_rows(left))][: 1 + bool(outer_columns(repeated))]

@@ -11,24 +11,25 @@ With the path (a, b, c):
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from math import prod
 from typing import Final
+
+from msgspec.structs import replace
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.estimate import finds_single_rows, has_statistics
-from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.paths.keys import equality_of, range_of
+from mynode.sql.optimizer.paths.loose_bounds import loose_bounds
 from mynode.sql.optimizer.paths.orders import is_reversed
-from mynode.sql.optimizer.usable_paths import UsablePath, keys_of, usable_paths, with_primary_key
+from mynode.sql.optimizer.paths.usable_paths import UsablePath, keys_of, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import Expression, is_steady
 from mynode.values.key_parts import is_flat
 
 MOST_RANGES: Final = 2_000
 
 
-def grid_scans(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.Scan]:
+def grid_scans(scan: plan.PathScan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.PathScan]:
     """The scans of this path that use more conditions than points or a range can."""
     longer = with_primary_key(scan, usable) or usable
     implied = list(loose_bounds(scan, longer.keys, parts))
@@ -51,7 +52,7 @@ def _needs_grid(grid: plan.KeyGrid) -> bool:
     return grid.listed < len(grid.tests) and (grid.fixed < grid.listed or has_null)
 
 
-def _may_sift(scan: plan.Scan, grid: plan.KeyGrid) -> bool:
+def _may_sift(scan: plan.PathScan, grid: plan.KeyGrid) -> bool:
     """Testing entries beats fetching their rows. Only statistics can show that it beats reading rows in order."""
     if _has_outer_values(grid.tests) and not _has_outer_values(grid.tests[: grid.listed]):
         return False  # A join would test the same entries again for each row.
@@ -85,7 +86,7 @@ def _test(key: Expression, conditions: Sequence[Comparison]) -> tuple[plan.KeyTe
     return plan.KeyTest(equal.values, is_null=equal.operator == IS_NULL), [equal]
 
 
-def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
+def as_grid(scan: plan.PathScan) -> plan.KeyGrid | None:
     """The scan's grid, or its points as one if they are all combinations of their values; otherwise None."""
     match scan.access:
         case plan.KeyGrid():
@@ -97,7 +98,7 @@ def as_grid(scan: plan.Scan) -> plan.KeyGrid | None:
     return None
 
 
-def merged_scans(scan: plan.Scan) -> Iterator[plan.Scan]:
+def merged_scans(scan: plan.PathScan) -> Iterator[plan.PathScan]:
     """The scan with the ranges of its listed values merged, so that its order begins with a later column."""
     grid = None if finds_single_rows(scan) else as_grid(scan)
     if grid is not None:
@@ -106,8 +107,8 @@ def merged_scans(scan: plan.Scan) -> Iterator[plan.Scan]:
 
 
 def first_of_groups(
-    table: plan.Scan, conditions: Sequence[Expression], groups: Sequence[Expression], order: Sequence[plan.SortKey]
-) -> Iterator[plan.Scan]:
+    table: plan.PathScan, conditions: Sequence[Expression], groups: Sequence[Expression], order: Sequence[plan.SortKey]
+) -> Iterator[plan.PathScan]:
     """The scans that skip all but the first row of each group in this order: loose index scans."""
     for scan, grid in _whole_grids(table, conditions):
         assert scan.path is not None
@@ -120,7 +121,7 @@ def first_of_groups(
                 yield replace(firsts, reverse=reverse)
 
 
-def _whole_grids(scan: plan.Scan, parts: Sequence[Expression]) -> Iterator[tuple[plan.Scan, plan.KeyGrid]]:
+def _whole_grids(scan: plan.PathScan, parts: Sequence[Expression]) -> Iterator[tuple[plan.PathScan, plan.KeyGrid]]:
     """For a scan of a whole table: each path whose grid settles all the conditions."""
     for usable in usable_paths(scan, parts):
         found = _tests(usable.keys, list(comparisons(parts)))

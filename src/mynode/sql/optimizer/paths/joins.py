@@ -112,7 +112,7 @@ class _JoinSet(Relation):
         if order or cut.ties or not joins.graph.free >> last & 1 or joins.graph.is_tested(last, self._joined):
             return None
         left, right = (joins.relation(each).best(Goal(cut=cut)) for each in (self._joined ^ 1 << last, 1 << last))
-        return plan.Join(plan.JoinKind.INNER, left, right, None)
+        return plan.HashJoin(plan.JoinKind.INNER, left, right, None)
 
     def _after_cut(self, number: int, goal: Goal) -> plan.QueryNode:
         left = self._joins.relation(self._joined ^ 1 << number).best(goal)
@@ -337,7 +337,7 @@ class _Joins:
 
 def _reads_little(lookup: plan.QueryNode) -> bool:
     """Whether each of its scans is by equalities with outer values."""
-    return all(is_by_key(each) for each in nodes(lookup) if isinstance(each, plan.Scan))
+    return all(is_by_key(each) for each in nodes(lookup) if isinstance(each, plan.PathScan))
 
 
 def _separates(condition: JoinCondition, left: int, right: int) -> bool:
@@ -365,9 +365,9 @@ def _hash_join(
     *,
     has_keys: bool,
 ) -> _Way:
-    def make() -> plan.Join:
+    def make() -> plan.HashJoin:
         keys, rest = _keys_and_rest(right, conditions)
-        return plan.Join(kind, left, right, conjunction(rest), keys, count)
+        return plan.HashJoin(kind, left, right, conjunction(rest), keys, count)
 
     return hash_join_cost(cost_of(left), cost_of(right), count, has_keys=has_keys), make
 

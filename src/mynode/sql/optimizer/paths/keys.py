@@ -17,11 +17,13 @@ An index on an expression serves conditions on this expression in the same way. 
 
 from __future__ import annotations
 
+import dataclasses
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from itertools import product, takewhile
 from math import prod
 from typing import Final
+
+from msgspec.structs import replace
 
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
@@ -30,9 +32,9 @@ from mynode.sql import plan
 from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
-from mynode.sql.optimizer.loose_bounds import loose_bounds
 from mynode.sql.optimizer.normalize.fold_constants import folded
-from mynode.sql.optimizer.usable_paths import UsablePath, usable_paths, with_primary_key
+from mynode.sql.optimizer.paths.loose_bounds import loose_bounds
+from mynode.sql.optimizer.paths.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -52,7 +54,7 @@ _MOST_RANGES: Final = 16
 _MOST_BOUNDS: Final = 8
 
 
-def unique_point(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.Scan | None:
+def unique_point(scan: plan.PathScan, conditions: Sequence[Expression]) -> plan.PathScan | None:
     """The look-up of a single row, if the conditions equate all columns of a unique path with values."""
     equal = {test.operand: test for test in reversed(list(comparisons(conditions))) if test.operator == "="}
     for usable in usable_paths(scan, conditions) if equal else ():
@@ -64,30 +66,20 @@ def unique_point(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.Scan
     return None
 
 
-def by_address(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.Scan | None:
+def by_address(scan: plan.PathScan, conditions: Sequence[Expression]) -> plan.PathScan | None:
     """The look-up of rows by their `ctid`, if the conditions list these."""
     points = scan.key and _points(address_of(scan), list(comparisons(conditions)))[0]
     return replace(scan, path=address_path(scan.table), access=points) if points else None
 
 
-def with_filter(scan: plan.Scan | plan.CatalogRows, conditions: Sequence[Expression]) -> plan.QueryNode:
+def with_filter(scan: plan.PathScan | plan.CatalogRows, conditions: Sequence[Expression]) -> plan.QueryNode:
     """The scan, below a filter with those of the conditions that it has not settled."""
     settled = set(map(id, scan.settled))
     rest = conjunction(tuple(part for part in conditions if id(part) not in settled))
     return scan if rest is None else plan.Filter(scan, rest)
 
 
-def without_index(node: plan.QueryNode) -> plan.QueryNode:
-    """A scan, or a filter right above one, as a filter on the whole table."""
-    scan = node.input if isinstance(node, plan.Filter) and not node.kept else node
-    if not isinstance(scan, plan.Scan) or (scan.path is None and scan.search is None):
-        return node
-    table = replace(scan, path=None, access=plan.FullScan(), settled=(), search=None)
-    condition = conjunction((*scan.settled, *(conjuncts(node.condition) if isinstance(node, plan.Filter) else ())))
-    return table if condition is None else plan.Filter(table, condition)
-
-
-def is_by_key(scan: plan.Scan) -> bool:
+def is_by_key(scan: plan.PathScan) -> bool:
     """Whether it finds its rows by equalities with values of an outer row."""
     ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
     if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
@@ -97,7 +89,7 @@ def is_by_key(scan: plan.Scan) -> bool:
     return bool(outer_columns(scan))
 
 
-def scans_of_path(scan: plan.Scan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.Scan]:
+def scans_of_path(scan: plan.PathScan, usable: UsablePath, parts: Sequence[Expression]) -> Iterator[plan.PathScan]:
     """The scans of points or ranges of one path that have all rows that pass the conditions."""
     implied = list(loose_bounds(scan, usable.keys, parts))
     conditions = [*comparisons(parts), *implied]
@@ -217,7 +209,7 @@ def _bound(key: Expression, side: str, conditions: Sequence[Comparison]) -> tupl
 @interned
 def _tightest(side: str, type_: SqlType) -> Function:
     """Unlike in SQL's functions, a NULL wins: no value passes a comparison with it."""
-    return replace(choice("greatest" if side == ">" else "least", type_), strict=True, nullable=False)
+    return dataclasses.replace(choice("greatest" if side == ">" else "least", type_), strict=True, nullable=False)
 
 
 def _points_of_or(

@@ -17,11 +17,11 @@ from typing import Final
 from mynode.sql import plan
 from mynode.sql.binding.row_values import COMPARISONS
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.optimizer.converted_bounds import MOST_LABELS
 from mynode.sql.optimizer.normalize.barriers import guards_among
 from mynode.sql.optimizer.normalize.fold_constants import folded
+from mynode.sql.optimizer.paths.converted_bounds import MOST_LABELS
 from mynode.sql.optimizer.paths.plans import union_of
-from mynode.sql.optimizer.usable_paths import usable_paths
+from mynode.sql.optimizer.paths.usable_paths import usable_paths
 from mynode.sql.plan.expressions import (
     Call,
     Constant,
@@ -39,7 +39,7 @@ _COMPARING: Final = (*COMPARISONS, "= ANY", "<> ALL")
 
 
 def by_labels(
-    table: plan.Scan,
+    table: plan.PathScan,
     conditions: Sequence[Expression],
     key: plan.SortKey,
     planned: Callable[[Sequence[Expression]], plan.QueryNode],
@@ -61,7 +61,7 @@ def by_labels(
         if any(isinstance(each, Constant) and not each.value for each in rest):
             continue
         rows = planned((test, *(each for each in rest if not is_steady(each))))
-        if not isinstance(scan := below_filter(rows), plan.Scan) or test not in scan.settled:
+        if not isinstance(scan := below_filter(rows), plan.PathScan) or test not in scan.settled:
             return None
         guards = tuple(each for each in guards_among(rest) if not isinstance(each, Constant))
         branches.append(plan.Barrier(rows, guards=guards) if guards else rows)

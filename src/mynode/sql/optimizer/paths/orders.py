@@ -7,18 +7,21 @@ reverse. Entries with equal values are in the order of the primary key, so an in
 from __future__ import annotations
 
 from collections.abc import Collection, Sequence
-from dataclasses import replace
 from itertools import takewhile
+
+from msgspec.structs import replace
 
 from mynode.relation.paths import AccessPath, primary_path
 from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
-from mynode.sql.optimizer.usable_paths import keys_of
+from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.plan.expressions import Expression, IsNull, Not, is_nullable
 from mynode.values.compare import has_labels
 
 
-def ordered_by(scan: plan.Scan, keys: Sequence[plan.SortKey], constant: Collection[Expression]) -> plan.Scan | None:
+def ordered_by(
+    scan: plan.PathScan, keys: Sequence[plan.SortKey], constant: Collection[Expression]
+) -> plan.PathScan | None:
     """The scan, forwards or backwards; None if neither way has the order of the keys. See also `is_reversed`."""
     path = scan.path or primary_path(scan.table)
     if path is None or (reverse := is_reversed(scan, path, keys, constant)) is None:
@@ -29,7 +32,7 @@ def ordered_by(scan: plan.Scan, keys: Sequence[plan.SortKey], constant: Collecti
     return replace(scan, path=None if is_table_order else path, reverse=reverse, is_ordered=True)
 
 
-def without_nulls(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.Scan:
+def without_nulls(scan: plan.PathScan, conditions: Sequence[Expression]) -> plan.PathScan:
     """The scan without the NULLs of the column by which it is ordered, if the conditions reject them."""
     access, number = scan.access, first_in_order(scan.access)
     keys = () if scan.path is None else keys_of(scan, scan.path)[number : number + 1]
@@ -47,7 +50,7 @@ def without_nulls(scan: plan.Scan, conditions: Sequence[Expression]) -> plan.Sca
 
 
 def is_reversed(
-    scan: plan.Scan,
+    scan: plan.PathScan,
     path: AccessPath,
     keys: Sequence[plan.SortKey],
     constant: Collection[Expression] = (),

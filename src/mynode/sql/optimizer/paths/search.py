@@ -36,6 +36,7 @@ from mynode.sql.optimizer.paths.plans import with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations
 from mynode.sql.optimizer.paths.steps import Step
 from mynode.sql.optimizer.paths.tables import SystemTable, Table
+from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.plan.parts import below_filter, expressions, filter_conditions, inputs, nodes
 
@@ -48,6 +49,17 @@ _MOST_RELATIONS: Final = 1_000
 def choose_paths(top: plan.QueryNode) -> plan.QueryNode:
     """The cheapest plan that the search finds for a logical query. It has the same columns."""
     return with_only(Search(top).of(top).best(_RESULT), top.columns)
+
+
+def plainest_paths(top: plan.QueryNode) -> plan.QueryNode:
+    """The query as it is written, with whole tables and all pairs. Tests compare the search's plans with it."""
+
+    def plainest(node: plan.QueryNode) -> plan.QueryNode:
+        if isinstance(node, plan.Join):
+            return plan.HashJoin(node.kind, node.left, node.right, node.condition)
+        return node.of_whole_table() if isinstance(node, plan.Scan) else node
+
+    return rewrite_query(top, plainest)
 
 
 class Search(Relations):
@@ -67,7 +79,7 @@ class Search(Relations):
     def _new(self, node: plan.QueryNode) -> Relation:
         match below_filter(node):
             case plan.Scan() as scan:
-                return Table(scan, filter_conditions(node), self)
+                return Table(scan.of_whole_table(), filter_conditions(node), self)
             case plan.CatalogRows() as rows:
                 return SystemTable(rows, filter_conditions(node))
         return join_relation(node, self) if is_join_tree(node) else Step(node, self)

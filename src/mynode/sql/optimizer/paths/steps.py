@@ -178,7 +178,7 @@ class Step(Relation):
             if sorts_first(first):
                 return
             parts.append(plan.Aggregation(first, (), (call,), (column,)))
-        yield reduce(lambda left, right: plan.Join(plan.JoinKind.INNER, left, right, None), parts)
+        yield reduce(lambda left, right: plan.HashJoin(plan.JoinKind.INNER, left, right, None), parts)
 
 
 def _extreme_order(call: AggregateCall) -> SortKey | None:

@@ -18,10 +18,11 @@ scan that reads nothing but the rows of a page. Their plans hold for all data, a
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 from functools import cached_property
 from itertools import chain, islice, takewhile
 from typing import Final, override
+
+from msgspec.structs import replace
 
 from mynode.relation.paths import primary_path
 from mynode.sql import plan
@@ -35,8 +36,8 @@ from mynode.sql.optimizer.paths.labels import by_labels
 from mynode.sql.optimizer.paths.orders import ordered_by, without_nulls
 from mynode.sql.optimizer.paths.plans import filter_of, union_of, with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations, cheapest
+from mynode.sql.optimizer.paths.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.optimizer.rewriting import column_for, with_key
-from mynode.sql.optimizer.usable_paths import usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -67,15 +68,16 @@ class Table(Relation):
     """
 
     def __init__(
-        self, scan: plan.Scan, conditions: Sequence[Expression], relations: Relations, *, is_part: bool = False
+        self, scan: plan.PathScan, conditions: Sequence[Expression], relations: Relations, *, is_part: bool = False
     ) -> None:
         super().__init__()
-        self._logical, self._conditions, self._relations, self._is_part = scan, conditions, relations, is_part
+        self._point = unique_point(scan, conditions)
+        self._whole, self._conditions, self._relations, self._is_part = scan, conditions, relations, is_part
 
     @override
     def obvious(self, goal: Goal) -> plan.QueryNode | None:
-        if (point := unique_point(self._logical, self._conditions)) is not None:
-            row = with_filter(point, self._conditions)
+        if self._point is not None:
+            row = with_filter(self._point, self._conditions)
             return row if goal.cut is None else goal.cut.of(row)
         if goal.cut is None and not (goal.is_result and goal.order):
             return None
@@ -86,7 +88,7 @@ class Table(Relation):
             return cheapest(exact) if exact else None
         return cheapest([*map(goal.cut.of, exact), *(self._fetching_late(goal) if goal.cut.offset else ())])
 
-    def _is_exact(self, scan: plan.Scan) -> bool:
+    def _is_exact(self, scan: plan.PathScan) -> bool:
         """Whether each key that it reads is a row of the result."""
         return not isinstance(scan.access, plan.KeyGrid) and with_filter(scan, self._conditions) is scan
 
@@ -109,32 +111,38 @@ class Table(Relation):
             found = by_labels(self._scan, self._conditions, order[0], lambda parts: self._part(parts).best(rest))
             yield from filter(None, (found,))
 
-    def _part(self, conditions: Sequence[Expression], scan: plan.Scan | None = None) -> Table:
+    def _part(self, conditions: Sequence[Expression], scan: plan.PathScan | None = None) -> Table:
         return Table(scan or self._scan, conditions, self._relations, is_part=True)
 
     @cached_property
-    def _scan(self) -> plan.Scan:
+    def _scan(self) -> plan.PathScan:
         """The scan of the whole table. It knows the unused columns, since an index may have all the others."""
-        scan = self._logical
+        scan = self._whole
         if self._is_part or not (scan.table.indexes or scan.table_rows > plan.UNKNOWN_ROWS):
             return scan
         used = self._relations.used
         return replace(scan, unused=frozenset(at for at, each in enumerate(scan.table_columns) if each not in used))
 
+    @cached_property
+    def _usable(self) -> list[UsablePath]:
+        return list(usable_paths(self._whole, self._conditions))
+
     # --- paths in any order -------------------------------------------------------------------------------------------
 
     @cached_property
-    def _keyed(self) -> list[plan.Scan]:
+    def _keyed(self) -> list[plan.PathScan]:
         """The scans of a part of the table. Those of partial indexes and grids come first, and so win a tie."""
         scan, conditions = self._scan, self._conditions
         if not conditions:
             return []
-        named, found = columns_of(conditions), list[plan.Scan]()
-        for usable in sorted(usable_paths(scan, conditions), key=lambda each: not each.is_partial):
-            longest = usable if named.isdisjoint(columns_in(usable.keys[0])) else with_primary_key(scan, usable)
-            if not named.isdisjoint(columns_of((longest or usable).keys[1:])):
+        named, found = columns_of(conditions), list[plan.PathScan]()
+        for usable in sorted(self._usable, key=lambda each: not each.is_partial):
+            is_first_named = not named.isdisjoint(columns_in(usable.keys[0]))
+            longest = (is_first_named and with_primary_key(scan, usable)) or usable
+            if not named.isdisjoint(columns_of(longest.keys[1:])):
                 found += grid_scans(scan, usable, conditions)
-            found += scans_of_path(scan, usable, conditions)
+            if is_first_named or usable.is_partial:
+                found += scans_of_path(scan, usable, conditions)
         found += filter(None, (by_address(scan, conditions),))
         if any(each.is_inverted for each in scan.computed) and (search := inverted.search_for(scan, conditions)):
             found.append(replace(scan, search=search))
@@ -160,7 +168,7 @@ class Table(Relation):
             return self._partial
         return [*self._partial, with_filter(self._scan, self._conditions)]
 
-    def _filtered(self, scans: Iterable[plan.Scan]) -> list[plan.QueryNode]:
+    def _filtered(self, scans: Iterable[plan.PathScan]) -> list[plan.QueryNode]:
         return [with_filter(each, self._conditions) for each in scans]
 
     def _unions(self) -> Iterator[plan.QueryNode]:
@@ -198,23 +206,24 @@ class Table(Relation):
     def _open_keys(self, order: Order) -> Order:
         return tuple(key for key in order if key.value not in self._constant)
 
-    def _ordered(self, order: Order) -> list[plan.Scan]:
+    def _ordered(self, order: Order) -> list[plan.PathScan]:
         """The scans that have the order."""
 
-        def first_with_order(ways: Iterable[plan.Scan]) -> Iterator[plan.Scan]:
+        def first_with_order(ways: Iterable[plan.PathScan]) -> Iterator[plan.PathScan]:
             ordered = (ordered_by(without_nulls(each, self._conditions), order, self._constant) for each in ways)
             return islice(filter(None, ordered), 1)
 
         found = [way for each in self._keyed for way in first_with_order(chain((each,), merged_scans(each)))]
         if any(map(self._is_exact, found)):
             return found
-        paths = (each.path for each in usable_paths(self._scan, self._conditions) if not each.is_partial)
+        first = (order[0].value, *self._constant)
+        paths = (each.path for each in self._usable if not each.is_partial and each.keys[0] in first)
         wholes = [way for path in paths for way in first_with_order((replace(self._scan, path=path),))]
         return [*found, *wholes] if wholes and self._may_read_all else found
 
-    def _loose(self, firsts: Firsts, order: Order) -> Iterator[plan.Scan]:
+    def _loose(self, firsts: Firsts, order: Order) -> Iterator[plan.PathScan]:
         scan, conditions = self._scan, self._conditions
-        if scan.is_locked or not any(set(firsts.keys) <= set(path.keys) for path in usable_paths(scan, conditions)):
+        if scan.is_locked or not any(set(firsts.keys) <= set(path.keys) for path in self._usable):
             return
         for each in first_of_groups(scan, conditions, firsts.keys, firsts.order) if has_statistics(scan) else ():
             ordered = ordered_by(each, order, self._constant) if order else each
@@ -244,7 +253,7 @@ class Table(Relation):
             yield plan.LookupJoin(plan.JoinKind.INNER, keys, row, estimated_rows(page))
 
 
-def _is_part_of_table_scan(scan: plan.Scan) -> bool:
+def _is_part_of_table_scan(scan: plan.PathScan) -> bool:
     """Whether it reads some of the rows that a scan of the whole table would, and in the same way."""
     is_range = scan.path is not None and scan.path.is_primary and not isinstance(scan.access, plan.KeyGrid)
     return is_range or scan.search is not None
@@ -261,10 +270,11 @@ class SystemTable(Relation):
     def paths(self, goal: Goal) -> Iterator[plan.QueryNode]:
         if goal.order or goal.cut:
             return
+        rows = self._rows
         lookups = [
-            replace(self._rows, key=(test.operand.column, test.values[0]), settled=(test.source,))
+            plan.CatalogRows(rows.name, rows.columns, (test.operand.column, test.values[0]), (test.source,))
             for test in comparisons(self._conditions)
             if test.operator == "=" and isinstance(test.operand, ColumnValue)
         ]
         lookups.sort(key=lambda each: not outer_columns(each))
-        yield with_filter(min(lookups, key=estimated_rows, default=self._rows), self._conditions)
+        yield with_filter(min(lookups, key=estimated_rows, default=rows), self._conditions)

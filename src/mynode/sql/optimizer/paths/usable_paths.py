@@ -20,7 +20,7 @@ from mynode.sql.binding import index_rules
 from mynode.sql.binding.index_expressions import bound_index
 from mynode.sql.optimizer.normalize.fold_constants import folded, is_cast_to_text, text_in
 from mynode.sql.optimizer.normalize.or_to_in import with_in_lists
-from mynode.sql.optimizer.prefix_ranges import as_like
+from mynode.sql.optimizer.paths.prefix_ranges import as_like
 from mynode.sql.optimizer.rewriting import rewrite_plan
 from mynode.sql.plan import spellings
 from mynode.sql.plan.expressions import (
@@ -134,7 +134,7 @@ def depends_on_literals(node: plan.Plan) -> bool:
     def note(query: plan.QueryNode) -> plan.QueryNode:
         used = expressions(query)
         if isinstance(query, plan.Scan):
-            used = chain(used, query.settled)
+            used = chain(used, query.settled if isinstance(query, plan.PathScan) else ())
             for path in query.computed:
                 in_indexes.update(*(columns_in(part) for part in (*path.keys, *path.conditions) if _has_literal(part)))
                 keys.update(() if path.is_inverted else path.keys)

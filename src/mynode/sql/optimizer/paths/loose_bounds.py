@@ -21,7 +21,8 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, Comparison, comparisons
 from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.normalize.fold_constants import folded
-from mynode.sql.optimizer.prefix_ranges import NARROW, prefix_range
+from mynode.sql.optimizer.paths import converted_bounds
+from mynode.sql.optimizer.paths.prefix_ranges import NARROW, prefix_range
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import (
     Call,
@@ -34,7 +35,6 @@ from mynode.sql.plan.expressions import (
     children,
 )
 from mynode.values.types import BOOLEAN
-lazy from mynode.sql.optimizer import converted_bounds
 
 _OF_OTHER_ORDERS: Final = (*ENUM_ORDERS.values(), "<<", "<<=", ">>", ">>=")
 
