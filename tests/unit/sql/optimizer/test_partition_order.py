@@ -117,7 +117,7 @@ def test_distinct_on_reads_one_row_of_each_group_in_every_partition():
     assert estimated == actual == "12"
 
 
-@pytest.mark.parametrize(("devices", "merges"), [(2, True), (400, False)])
+@pytest.mark.parametrize(("devices", "merges"), [(2, True), (1000, False)])
 def test_a_long_list_is_not_opened_in_every_partition(days, devices, merges):
     source = f"FROM p WHERE device IN ({', '.join(map(str, range(devices)))})"
     for sql in (f"SELECT max(at) {source}", f"SELECT * {source} ORDER BY at LIMIT 1"):

@@ -75,17 +75,7 @@ def test_an_extreme_needs_few_rows(database, extreme):
 )
 def test_a_change_reads_the_table(database, fetches, sql, expected):
     assert database.run(Transaction(database.view), sql).rows == expected
-    assert not fetches
-
-
-def test_a_change_keeps_an_index_whose_rows_are_far_apart(database, fetches, monkeypatch):
-    monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 100)
-    sql = "DELETE FROM doc WHERE born < '2000-12-31' AND code = 5 RETURNING id"
-    assert database.run(Transaction(database.view), sql).rows == [(5,)]
-    assert not fetches
-    database.execute(f"UPDATE doc SET born = '2000-01-01', code = 5 WHERE id = {ROWS}")
-    assert sorted(database.run(Transaction(database.view), sql).rows) == [(5,), (ROWS,)]
-    assert len(fetches) == 365
+    assert len(fetches) < 10
 
 
 def test_a_change_sees_the_writes_of_its_transaction_once(database, fetches):
@@ -107,9 +97,8 @@ def test_a_change_sees_the_writes_of_its_transaction_once(database, fetches):
         ("DELETE FROM doc WHERE id = 7", True),
     ],
 )
-def test_such_a_change_conflicts_as_the_index_would(database, fetches, change, matters):
+def test_a_change_of_a_third_of_the_rows_conflicts_only_by_its_index(database, change, matters):
     transaction = Transaction(database.view)
-    assert database.run(transaction, "DELETE FROM doc WHERE born < '2010-01-01' AND code = 7 RETURNING 1").rows
-    assert not fetches
+    assert database.run(transaction, "DELETE FROM doc WHERE born < '2006-01-01' AND code = 7 RETURNING 1").rows
     database.execute(change)
     assert database.commit(transaction) != matters

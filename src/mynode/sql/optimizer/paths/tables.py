@@ -121,7 +121,9 @@ class Table(Relation):
         if self._is_part or not (scan.table.indexes or scan.table_rows > plan.UNKNOWN_ROWS):
             return scan
         used = self._relations.used
-        return replace(scan, unused=frozenset(at for at, each in enumerate(scan.table_columns) if each not in used))
+        unused = frozenset(at for at, each in enumerate(scan.table_columns) if each not in used)
+        is_key_idle = scan.table.partitioning is not None and scan.key not in used  # It is there for `tableoid`.
+        return replace(scan, unused=unused, key=None if is_key_idle else scan.key)
 
     @cached_property
     def _usable(self) -> list[UsablePath]:
