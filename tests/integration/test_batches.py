@@ -1,4 +1,4 @@
-"""Batches and the shortcut really happen, and clients cannot tell them from the usual way. In virtual time."""
+"""Batches really happen, and clients cannot tell them from statements that run alone. In virtual time."""
 
 from __future__ import annotations
 
@@ -149,7 +149,7 @@ async def test_a_batch_stores_no_result_that_is_too_large(autojump_clock: MockCl
     async with crowd_on(1) as crowd:
         await crowd.run(crowd.inserts(0, 1))
         sql = f"UPDATE t SET n = 1 RETURNING repeat('x', id * {MAX_STORED_RESULT_BYTES})"
-        for _ in range(3):  # A statement is tried in a batch once it is known.
+        for _ in range(3):
             assert await crowd.other.execute(sql) == [("",), ("x" * MAX_STORED_RESULT_BYTES,)]
         assert not any(len(value) > 1_000 for _, value in crowd.cluster.nodes[1].newest_view.value.scan(b"", None))
 
@@ -321,17 +321,17 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         "WITH n AS (INSERT INTO t VALUES (1) RETURNING id) SELECT * FROM n; WITH n AS (SELECT 1) SELECT * FROM n",
     ],
 )
-async def test_a_transaction_gets_the_same_answers_without_the_shortcut(
+async def test_a_transaction_gets_the_same_answers_alone(
     script: str, short: list[str], monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:
     async def answers() -> object:
         async with crowd_on(1) as crowd:
             return await crowd.script(0, f"BEGIN; {COUNT}; {script}; COMMIT; SELECT * FROM t")
 
-    with_shortcut = await answers()
+    in_batches = await answers()
     assert short
     run_all_alone(monkeypatch)
-    assert await answers() == with_shortcut
+    assert await answers() == in_batches
 
 
 async def test_what_frameworks_send_around_their_queries_is_short(short: list[str], autojump_clock: MockClock) -> None:

@@ -54,7 +54,7 @@ async def test_queries_run_once_and_before_their_view_is_confirmed(opening, runs
     ("change", "sql", "rows"),
     [("INSERT INTO t VALUES (1)", COUNT, [(1,)]), ("CREATE TABLE u (id INTEGER)", "SELECT * FROM u", [])],
 )
-async def test_an_early_answer_from_an_outdated_view_is_dropped(opening, change, sql, rows, runs, autojump_clock):
+async def test_an_answer_from_an_outdated_view_is_dropped(opening, change, sql, rows, runs, autojump_clock):
     async with crowd_on(3) as crowd:
         await settle(crowd, opening, runs)
         crowd.isolate()
@@ -81,7 +81,7 @@ async def test_a_description_waits_for_a_fresh_view(opening, runs, short, autoju
 
 
 @anywhere
-async def test_a_node_that_is_cut_off_gives_no_early_answer(opening, runs, autojump_clock):
+async def test_a_node_that_is_cut_off_gives_no_answer(opening, runs, autojump_clock):
     async with crowd_on(3) as crowd:
         await settle(crowd, opening, runs)
         await crowd.open(4)
