@@ -24,17 +24,17 @@ HUNGRY = {
 }
 
 
-def peak_mib(process_id: int) -> float:
-    """The most that the process ever took."""
+def status_bytes(process_id: int, name: str) -> int:
     status = Path(f"/proc/{process_id}/status").read_text()
-    (peak_kib,) = (int(line.split()[1]) for line in status.splitlines() if line.startswith("VmHWM"))
-    return peak_kib / 1024
+    (kib,) = (int(line.split()[1]) for line in status.splitlines() if line.startswith(name))
+    return kib * 1024
 
 
 @pytest.mark.skipif(sys.platform != "linux", reason="only Linux says how much memory a process takes")
 async def test_a_node_survives_what_its_statements_want_together(tmp_path: Path) -> None:
     async with real_cluster(tmp_path, nodes=1, settings={"max_memory": "256MiB"}) as cluster:
         await cluster.wait_for_leader()
+        assert status_bytes(cluster.process_id(1), "RssAnon") < 100_000_000, "an idle node, without shared libraries"
         ended: Counter[str] = Counter()
 
         async def run(client: mynode.trio.Client, sql: str) -> None:
@@ -54,4 +54,4 @@ async def test_a_node_survives_what_its_statements_want_together(tmp_path: Path)
             assert ended["done"] >= 1
             assert ended["failed"] >= 3, "no row has 400 texts of 4 MB"
             assert (await client.execute("SELECT 1")).rows == [(1,)]
-        assert peak_mib(cluster.process_id(1)) < 256 + 40
+        assert status_bytes(cluster.process_id(1), "VmHWM") < (256 + 40) * 2**20

@@ -12,7 +12,7 @@ from typing import Final
 from mynode.base import limits
 from mynode.base.frozen import Frozen
 
-_PROGRAM_BYTES: Final = 96 * limits.MIB
+_PROGRAM_BYTES: Final = 112 * limits.MIB
 """The interpreter with all modules that a node may load."""
 
 
