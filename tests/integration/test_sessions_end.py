@@ -103,8 +103,8 @@ async def test_a_cancel_while_the_outcome_is_on_its_way_ends_a_conflicting_state
         inbox = node._state_inbox
         drain, may_apply = inbox.drain, trio.Event()
 
-        async def slow_drain(most: int | None = None) -> list[StateMessage]:
-            batch = await drain(most)
+        async def slow_drain() -> list[StateMessage]:
+            batch = await drain()
             if any(isinstance(message, ApplyEntries) for message in batch):
                 await may_apply.wait()
             return batch

@@ -53,20 +53,8 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool) -> None:
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin, clock=_PlainClock()):
+    if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin):
         raise KeyboardInterrupt
-
-
-class _PlainClock(trio.abc.Clock):
-    """Trio's own clock adds an offset in Python code, and a node reads the time about 40 times for each write."""
-
-    current_time = staticmethod(time.perf_counter)
-
-    def start_clock(self) -> None:
-        pass
-
-    def deadline_to_sleep_time(self, deadline: float) -> float:
-        return deadline - time.perf_counter()
 
 
 @cache

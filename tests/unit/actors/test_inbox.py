@@ -1,4 +1,4 @@
-"""The owner of an inbox sleeps outside its channel, so each way to end that sleep has a test."""
+"""An inbox is bounded, keeps the order of its messages, and loses none."""
 
 import pytest
 import trio
@@ -40,17 +40,6 @@ async def test_only_messages_that_cannot_be_lost_use_the_reserve():
         inbox.post("d")
     assert inbox.close() == ["a", "c"]
     assert not inbox.post("e")
-
-
-async def test_closing_returns_a_message_whose_owner_has_not_run_yet(nursery):
-    inbox = Inbox(1)
-    taken = await sleeping_owner(nursery, inbox)
-    inbox.post("a")
-    assert inbox.close() == ["a"]
-    await wait_all_tasks_blocked()
-    assert taken == ["closed"]
-    with pytest.raises(trio.ClosedResourceError):
-        await inbox.drain()
 
 
 async def test_a_cancelled_sleep_loses_nothing(autojump_clock):

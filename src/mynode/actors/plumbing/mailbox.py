@@ -22,10 +22,6 @@ class Inbox[T]:
     | `send`       | it takes a slot of the `reserve`, or else waits                            |
 
     The owner takes all waiting messages at once, so that their work can be shared: one append, one fsync, one frame.
-
-    The owner of an empty inbox sleeps here, and not in the channel's `receive`, which takes a third longer.
-
-    Invariant: `_sleeper` is set only while the channel is open and empty.
     """
 
     def __init__(self, limit: int, reserve: int = 0) -> None:
@@ -33,8 +29,6 @@ class Inbox[T]:
         self._capacity = limit + reserve
         self._sender, self._receiver = trio.open_memory_channel[T](self._capacity)
         self._waiting = 0
-        self._is_open = True
-        self._sleeper: trio.lowlevel.Task | None = None
 
     def __len__(self) -> int:
         """How many messages wait, including those whose senders wait in `send`."""
@@ -58,9 +52,6 @@ class Inbox[T]:
         except trio.WouldBlock:
             unreachable(f"the reserve of an inbox has room for every {type(message).__name__}")
         self._waiting += 1
-        if (sleeper := self._sleeper) is not None:
-            self._sleeper = None
-            reschedule(sleeper)
         return True
 
     async def send(self, message: T) -> None:
@@ -80,31 +71,15 @@ class Inbox[T]:
             self._waiting -= 1
             raise
 
-    async def drain(self, most: int | None = None) -> list[T]:
-        """Wait for a message, then take up to `most` waiting messages, in order.
+    async def drain(self) -> list[T]:
+        """Wait for a message, then take all waiting messages, in order.
 
         A caller's variable keeps the last message during the next wait, which may be endless. If that message has a
         read view, the node reuses no pages meanwhile.
         """
-        if self._waiting or not self._is_open:
-            batch = [await self._receiver.receive()]
-        else:
-            self._sleeper = current_task()
-            await wait_task_rescheduled(self._abort)
-            batch = [self._receiver.receive_nowait()]
-        if self._waiting > 1:
-            receive_nowait = self._receiver.receive_nowait
-            try:
-                for _ in range(min(self._waiting, most or self._capacity + 1) - 1):
-                    batch.append(receive_nowait())
-            except trio.WouldBlock, trio.EndOfChannel:
-                pass  # A sender that waited was cancelled.
-        self._waiting -= len(batch)
-        return batch
-
-    def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
-        self._sleeper = None
-        return trio.lowlevel.Abort.SUCCEEDED
+        batch = [await self._receiver.receive()]
+        self._waiting -= 1
+        return batch + self.clear() if self._waiting else batch
 
     def clear(self) -> list[T]:
         """Take all waiting messages, which may be none, without waiting."""
@@ -121,9 +96,6 @@ class Inbox[T]:
         left = self.clear()
         self._receiver.close()
         self._sender.close()
-        self._is_open, sleeper, self._sleeper = False, self._sleeper, None
-        if sleeper is not None:
-            reschedule(sleeper)
         return left
 
 
