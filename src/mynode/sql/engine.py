@@ -8,6 +8,7 @@
       │
       │ plan        `schema.statements`   what the names mean, the types of all expressions, and a first plan
       │ optimize    `optimizer`           a faster plan for the same rows
+      │ lower       `physical`            the operators, on rows or on vectors
       │ build       `execution.build`     a Python function for the plan
       ▼
     PreparedStatement

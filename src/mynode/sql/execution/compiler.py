@@ -246,10 +246,6 @@ class Compiler:
         loop = f"for o in {self._source.batch(test)} if {test}"
         return self._source.function(f"def f(r, rows, c):\n p = c.parameters\n return [o {loop}]")
 
-    def is_identity(self, values: Sequence[Expression]) -> bool:
-        """Whether the values are exactly the columns of the rows, in their order."""
-        return self._source.is_identity(values)
-
     def sort_keys(self, value: Expression, nulls_are: int) -> KeysFunction:
         """The sort key of each row. NULLs sort first if `nulls_are` is -1, and last if it is 1."""
         if not is_comparable(value.type):
