@@ -139,8 +139,8 @@ SHORT_LIST_ITEMS: Final = 4
 LONG_VALUES_ROWS: Final = 4
 LONG_VALUES_CELLS: Final = 100
 """A VALUES with so many rows and values is planned by its columns, if the values are plain."""
-PLAN_VARIANTS: Final = 32
-"""How many plans one statement can have for rare and common values of its parameters."""
+PLAN_VARIANTS: Final = 128
+"""How many plans one statement can have for different values of its parameters."""
 KEPT_CONVERTERS: Final = 128
 """For how many source types and settings a routine's type keeps its compiled conversion."""
 KEPT_STATISTICS: Final = 256

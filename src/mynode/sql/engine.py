@@ -20,7 +20,7 @@
 Parsing and planning take longer than running a short statement, so the engine caches the results of both. A plan is
 reused for other parameter values, and for texts that differ only in their literals (`syntax.similar`). It is replaced
 if its part of the catalog changes (`binding.reliance`), or if one of its tables has new statistics or has become much
-larger or smaller. For rare and for common values, a plan can have several variants (`execution.variants`).
+larger or smaller. For rare and for common values, a plan can have several variants (`sql.variants`).
 
 This module drives the steps and has the caches. The steps are in `sql.parsed`, `sql.planned` and `sql.prepared`.
 """

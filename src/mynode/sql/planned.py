@@ -6,7 +6,7 @@ from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
 from functools import cache, partial
-from typing import Final, TypeAlias, get_args
+from typing import Final, get_args
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
@@ -37,16 +37,13 @@ from mynode.sql.binding.session_context import SessionContext, in_session, sessi
 from mynode.sql.binding.whole_types import deep
 from mynode.sql.build import StatementBuilder as Builder
 from mynode.sql.ddl.dependents import with_dependents
-from mynode.sql.execution import copied, cursors, literal_casts, variants
+from mynode.sql.execution import copied, cursors, literal_casts
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
 from mynode.sql.functions.sequences import calls_sequence
-from mynode.sql.optimizer import array_parameters, index_constants
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
-from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
 from mynode.sql.optimizer.optimizer import optimize
-from mynode.sql.optimizer.optional_conditions import Answers, tests_of_parameters, with_answers
 from mynode.sql.optimizer.paths.usable_paths import depends_on_literals, note_computed_paths
 from mynode.sql.optimizer.rewriting import Rule, change_top, rewrite_plan
 from mynode.sql.parsed import ParsedStatement
@@ -59,6 +56,7 @@ from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
+from mynode.sql.variants.dispatch import Variants
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
 from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
 lazy from mynode.sql.collations import api as collations
@@ -67,8 +65,6 @@ lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.upgrade import definitions as older_definitions
-
-_Variant: TypeAlias = Callable[[plan.Plan, Knowledge], Execute]
 
 _DEFINING: Final = (
     *get_args(ast.SchemaChange),
@@ -166,8 +162,6 @@ def plan_statement(
         if any(routine.language == "sql" for routine, _ in calls) and "set_config" not in parsed.text.lower():
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
         bound = rewrite_plan(bound, note_computed_paths)  # It binds the expressions of indexes.
-        if parameters.count and without_rule is not pull_up_projections:
-            bound = change_top(bound, pull_up_projections)  # The variants must see the parameters in the conditions.
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         node = _optimized(bound, tables, knowledge, without_rule)
         text = " ".join((parsed.text, *(routine.code for routine in inlined)))  # for a quick look at its words
@@ -178,19 +172,11 @@ def plan_statement(
             catalog if catalog.has_partitions else None,
         )
         builder = new_builder()
-        variant = partial(_variant, without_rule, new_builder, tables, session_context())
-        execute = builder.statement(node)
-        has_arrays = bool(parameters.count) and "any" in text.lower()
-        execute = _by_parameters(execute, bound, knowledge, variant, has_arrays=has_arrays)
-        has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
-        tests = tests_of_parameters(bound, text) if parameters.count else ()
-        if parameters.count and has_expressions:
-            tests += index_constants.tests_for_indexes(bound)
-        if tests:
-            knowledge.is_used = True  # by the variants
-            execute = variants.by_answers(execute, tests, partial(_answered, bound, knowledge, variant, has_arrays))
+        compile_again = partial(_variant, without_rule, new_builder, tables, session_context())
+        variants = Variants(compile_again, has_parameters=bool(parameters.count))
+        execute = variants.around(builder.statement(node), bound, knowledge)
         if parts := cursor_parts(bound.input) if isinstance(bound, plan.Select) else None:
-            build_source = partial(_again, knowledge=knowledge, variant=variant, has_arrays=has_arrays)
+            build_source = partial(variants.compiled, knowledge=knowledge)
             execute = cursors.in_portions(execute, parts, _plan_columns(node), build_source)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
@@ -230,6 +216,7 @@ def plan_statement(
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
+    has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
     needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
     _need_schemas_of_types(parsed, tables, searched)
     needs = Needs(tuple(tables.needs.values()))
@@ -330,31 +317,6 @@ def _reading_exactly(execute: Execute) -> Execute:
         return execute(context)
 
     return run
-
-
-def _by_parameters(
-    general: Execute, bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False
-) -> Execute:
-    """With variants for the lengths of arrays, and for the shares of rows that the optimizer has asked for."""
-    if knowledge.asked:
-        general = variants.by_values(
-            general, tuple(knowledge.asked), lambda shares: variant(bound, knowledge.assuming(shares))
-        )
-    if not has_arrays or not (arrays := array_parameters.arrays_in(bound)):
-        return general
-    knowledge.is_used = True  # by the variants
-    return variants.by_lengths(
-        general, arrays, lambda lists: _again(array_parameters.with_lists(bound, lists), knowledge, variant)
-    )
-
-
-def _answered(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, has_arrays: bool, answers: Answers) -> Execute:
-    return _again(with_answers(bound, answers), knowledge, variant, has_arrays=has_arrays)
-
-
-def _again(bound: plan.Plan, knowledge: Knowledge, variant: _Variant, *, has_arrays: bool = False) -> Execute:
-    knowledge = knowledge.assuming({})
-    return _by_parameters(variant(bound, knowledge), bound, knowledge, variant, has_arrays=has_arrays)
 
 
 def _variant(

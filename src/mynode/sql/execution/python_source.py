@@ -45,7 +45,6 @@ from mynode.sql.execution.runtime import (
 )
 from mynode.sql.functions.arithmetic import FOR_POSITIVE_DIVISOR, out_of_range
 from mynode.sql.functions.comparison import EQUALITY
-from mynode.sql.optimizer.optional_conditions import is_of_parameters, tests_rows
 from mynode.sql.plan.expressions import (
     AggregateCall,
     And,
@@ -71,6 +70,7 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_steady,
 )
+from mynode.sql.plan.parameters import is_of_parameters, tests_rows
 from mynode.values.arrays import elements
 from mynode.values.compare import LongKey
 from mynode.values.nans import canonical, has_nan

@@ -10,7 +10,7 @@ section 4.
 | `a > 1 AND a < 9`                    | common values and the histogram                                 | 0.25 each |
 | `a IS NULL`                          | the share of NULLs                                              | 0.25    |
 | `a LIKE '%x%'`, or any other on `a`  | tried on the common values and on the bounds of the histogram   | 0.25    |
-| `a = $1`, `a < now()`                | like a constant, at run time (see `execution.variants`)         |         |
+| `a = $1`, `a < now()`                | like a constant, at run time (see `sql.variants`)         |         |
 """
 
 from __future__ import annotations

@@ -12,9 +12,9 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.optional_conditions import is_of_parameters
 from mynode.sql.physical.nodes import FirstBatch
 from mynode.sql.plan.expressions import ColumnValue, Constant, PlanColumn, columns_of
+from mynode.sql.plan.parameters import is_of_parameters
 from mynode.sql.plan.parts import are_read_whole, expressions, inputs, outer_columns
 from mynode.values.types import BIGINT, DATE
 

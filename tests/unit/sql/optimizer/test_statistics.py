@@ -11,7 +11,6 @@ import pytest
 from mynode.base.sql_errors import InvalidLimitError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.statistics import sampling
-from mynode.sql.execution import variants
 from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
@@ -53,14 +52,14 @@ def test_a_cached_statement_takes_the_index_of_its_rare_value(ending):
 
 
 def test_variants_are_bounded_and_a_look_up_by_key_is_never_planned_again(monkeypatch):
-    monkeypatch.setattr(variants, "PLAN_VARIANTS", 1)
+    monkeypatch.setattr("mynode.sql.variants.dispatch.PLAN_VARIANTS", 1)
     database = jobs()
     by_key = database.engine.parse("SELECT * FROM job WHERE id = 5 AND state = 'done' AND tenant = 1")
     before = database.engine.prepare(by_key, database.view)
     database.execute("ANALYZE job")
     assert database.engine.prepare(by_key, database.view) is before
-    assert fetched(database, "SELECT * FROM job WHERE state = $1", "ready") == (3, 3)
-    assert fetched(database, "SELECT * FROM job WHERE state = $1", "done") == (1497, 1497)
+    assert fetched(database, "SELECT * FROM job WHERE state = $1", "done") == (1497, None)
+    assert fetched(database, "SELECT * FROM job WHERE state = $1", "ready") == (3, None)
 
 
 def test_a_sample_describes_the_table(monkeypatch):

@@ -3,7 +3,7 @@
     name LIKE 'ab_d%'    name ~ '^ab.d'    starts_with(name, 'ab')    each implies    name >= 'ab' AND name < 'ac'
 
 A pattern in a parameter may have no prefix. So it gets a range only in the variants of the plan for which statistics
-show a narrow one (`execution.variants`).
+show a narrow one (`sql.variants`).
 """
 
 from __future__ import annotations

@@ -4,42 +4,33 @@
     SELECT * FROM job WHERE state = $1 AND data ->> $2 = $3
 
 The tests are `$1 IN ('new')` and `$2 IN ('queue')`. In the plan for a true answer, the constant replaces the parameter
-(`optional_conditions.with_answers`).
+(`truths`).
 """
 
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Hashable, Iterator
+from collections.abc import Hashable, Iterator, Sequence
 from typing import Final
 
 from mynode.sql import plan
-from mynode.sql.binding.row_values import COMPARISONS
-from mynode.sql.optimizer.optional_conditions import is_of_parameters, replacement
-from mynode.sql.optimizer.rewriting import rewrite_plan
 from mynode.sql.plan.expressions import Call, Constant, Expression, InList, children, columns_in, walk
-from mynode.sql.plan.parts import expressions
+from mynode.sql.plan.parameters import is_of_parameters
+from mynode.values.compare import has_equal_forms
 from mynode.values.types import BOOLEAN
 
 _MOST_TESTS: Final = 32
 """Each execution computes all tests."""
 
 
-def tests_for_indexes(node: plan.Plan) -> tuple[Expression, ...]:
+def tests_for_indexes(nodes: Sequence[plan.QueryNode], parts: Sequence[Expression]) -> tuple[Expression, ...]:
+    """The tests for the indexes of the scans among the nodes. `parts` are those of conditions and sorts."""
     constants: defaultdict[Hashable, dict[Constant, None]] = defaultdict(dict)
-    conditions: list[Expression] = []
-
-    def note(query: plan.QueryNode) -> plan.QueryNode:
-        if isinstance(query, (plan.Filter, plan.Join, plan.Sort)):
-            conditions.extend(expressions(query))
-        for path in query.computed if isinstance(query, plan.Scan) else ():
-            for place, constant in _constants(path):
-                constants[place][constant] = None
-        return query
-
-    rewrite_plan(node, note)
+    for path in (path for node in nodes if isinstance(node, plan.Scan) for path in node.computed):
+        for place, constant in _constants(path):
+            constants[place][constant] = None
     tests: dict[Expression, None] = {}
-    for part in (part for condition in conditions for part in walk(condition)) if constants else ():
+    for part in parts if constants else ():
         if isinstance(part, (Call, InList)) and len(operands := children(part)) <= _MOST_TESTS:
             for operand in filter(is_of_parameters, operands):
                 wanted = (InList(operand, (constant,)) for constant in constants.get(_place(part), ()))
@@ -49,9 +40,17 @@ def tests_for_indexes(node: plan.Plan) -> tuple[Expression, ...]:
     return tuple(tests)
 
 
+def replacement(test: Expression) -> tuple[Expression, Constant] | None:
+    """For `$1 IN ('a')`: the parameter, and the constant that can replace it if the test is true."""
+    match test:
+        case InList(operand, (Constant() as value,)) if value.type == operand.type and not has_equal_forms(value.type):
+            return operand, value
+    return None
+
+
 def _place(part: Expression) -> Hashable:
     """What a part of a condition shares with the part of an index that it may stand for."""
-    name = part.function.name if isinstance(part, Call) and part.function.name not in COMPARISONS else None
+    name = part.function.name if isinstance(part, Call) and not part.function.is_comparison else None
     return name, frozenset(columns_in(part))
 
 
