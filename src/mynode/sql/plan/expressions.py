@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
 from dataclasses import dataclass, field, replace
 from operator import is_
-from typing import ClassVar, Final, TypeAlias, assert_never, cast
+from typing import Any, ClassVar, Final, TypeAlias, assert_never
 
 from msgspec.structs import force_setattr
 
@@ -101,8 +101,8 @@ class _Composite(Frozen, kw_only=True):
     contains: int = 0
     _OWN: ClassVar[int] = 0
 
-    def __post_init__(self) -> None:
-        force_setattr(self, "contains", _contents(cast("Expression", self), self._OWN))
+    def __post_init__(self: Any) -> None:
+        force_setattr(self, "contains", _contents(self, self._OWN))
 
 
 class _Leaf(Frozen):
