@@ -500,7 +500,12 @@ class Node:
     def _make_batcher(self) -> BatcherActor:
         return BatcherActor(
             self.node_id,
-            Batches(engine=self._engine, now=self.clock.now, random=self._surroundings.random),
+            Batches(
+                engine=self._engine,
+                now=self.clock.now,
+                random=self._surroundings.random,
+                host=self.registry.backends.host,
+            ),
             inbox=self._batcher_inbox,
             front=self._front_inbox,
             access=self._access,

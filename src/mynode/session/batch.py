@@ -74,6 +74,7 @@ from mynode.session.attempts import NeedsSessionError, settings_for_attempts
 from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedStatement, Job, Lost, Returned, Settled
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
+from mynode.session.host import Host
 from mynode.session.plans import CHANGES, Found, Plans
 from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
@@ -126,9 +127,10 @@ class Member(Frozen):
 
 
 class Batches:
-    """Begins the batches of a node. The arguments are those of `Session`."""
+    """Begins the batches of a node. `host` knows the members that run an older release; see `Session` for the rest."""
 
-    def __init__(self, *, engine: SqlEngine, now: Callable[[], datetime], random: Random) -> None:
+    def __init__(self, *, engine: SqlEngine, now: Callable[[], datetime], random: Random, host: Host) -> None:
+        self._host = host
         self._engine = engine
         self.numbers = engine.numbers
         self._now = now
@@ -144,7 +146,7 @@ class Batches:
         """The user and the settings of a job."""
         data = self._contexts.get(context)
         if data is None:
-            data = SessionData.of_context(context)
+            data = SessionData.of_context(context, self._host)
             self._contexts.put(context, len(context), data)
         return data
 

@@ -305,10 +305,10 @@ class SessionData:
         return self._context[1]
 
     @classmethod
-    def of_context(cls, context: bytes) -> SessionData:
+    def of_context(cls, context: bytes, host: Host) -> SessionData:
         """Data that belongs to no session, with the user and the settings of `context`."""
         user, user_id, settings = msgpack.unpackb(context)
-        data = cls(SessionRegistry(), user, user_id)
+        data = cls(SessionRegistry(host=host), user, user_id)
         data.use(Settings(settings))
         return data
 

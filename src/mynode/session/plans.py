@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
-from mynode.base.limits import PLAN_CACHE_ENTRIES, SHORT_QUERY_CHARS
+from mynode.base.limits import SHORT_QUERY_CHARS
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -43,7 +43,7 @@ class Plan(Struct, eq=False):
 
 
 KnownPlans: TypeAlias = dict[tuple[str, object], Plan]
-"""By text and meaning. It has at most `PLAN_CACHE_ENTRIES` entries, and the oldest goes first."""
+"""By text and meaning. It has as many entries as the engine's caches at most, and the oldest goes first."""
 Found: TypeAlias = tuple[Plan, Row, General | None]
 """A plan, the values of its parameters, and the general statement if these include the literals of the text."""
 
@@ -114,7 +114,7 @@ class Plans:
                 key for key, each in known.items() if each.database == database and each.catalog < plan.catalog
             ]:
                 del known[key]
-        if len(known) >= PLAN_CACHE_ENTRIES:
+        if len(known) >= self._engine.plan_cache_entries:
             del known[next(iter(known))]
         known[sql, meaning] = plan
 

@@ -120,6 +120,7 @@ class SqlEngine:
         counts_rows: bool = True,
         without_rule: Rule | None = None,
     ) -> None:
+        self.plan_cache_entries = plan_cache_entries
         self._counts_rows = counts_rows
         self._without_rule = without_rule
         self._parsed: RecentlyUsed[str, ParsedStatement] = RecentlyUsed(plan_cache_entries)

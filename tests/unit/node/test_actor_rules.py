@@ -50,7 +50,7 @@ async def test_actors_have_bounded_inboxes_and_nobody_can_call_them(nursery, aut
     owners = {task.coro.cr_frame.f_locals.get("self") for task in tasks}
     running = [each for each in owners if is_actor(each) or is_job(each)]
     names = {type(each).__module__.rpartition(".")[2] for each in running if is_actor(each)}
-    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "peer_link"}
+    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "peer_link", "switchboard"}
     for each in running:
         assert [name for name in dir(each) if not name.startswith("_")] == ["run"], each
         inbox = getattr(each, "_inbox", None)

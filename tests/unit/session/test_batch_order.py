@@ -10,6 +10,7 @@ from hypothesis import strategies as st
 from mynode.mvcc.view import ReadView
 from mynode.session.batch import Batches, Member
 from mynode.session.batch_messages import BatchedCommit
+from mynode.session.host import Host
 from mynode.sql.engine import SqlEngine
 from mynode.storage.tree import Tree
 from tests.support.examples import IS_SOAK, examples
@@ -26,7 +27,9 @@ def commit(number, keys=(), ranges=(), present=(), writes=(), deletes=()):
 
 
 def batched(jobs):
-    batch = Batches(engine=SqlEngine(), now=datetime.now, random=Random(0)).begin(ReadView(1, Tree.empty()))
+    batch = Batches(host=Host(), engine=SqlEngine(), now=datetime.now, random=Random(0)).begin(
+        ReadView(1, Tree.empty())
+    )
     members = [job for job in jobs if isinstance(batch.add(job, is_again=False), Member)]
     return members, dict(batch.command().writes)
 
