@@ -121,3 +121,8 @@ DELETE FROM messages WHERE id = $1 RETURNING at;
 -- parameters: [7]
 -- answer: 1 rows, 24a6ade6
 -- budget: 140
+
+-- lock on the first rows behind a security barrier
+SELECT id FROM live_orders ORDER BY placed LIMIT 2 FOR UPDATE SKIP LOCKED;
+-- answer: 2 rows, f34071ab
+-- budget: 200

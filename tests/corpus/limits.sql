@@ -402,3 +402,18 @@ SELECT b.id FROM baskets b CROSS JOIN unnest(product_ids) w JOIN products p ON p
 SELECT id FROM orders, generate_series(1, shop) n ORDER BY id DESC LIMIT 5;
 -- answer: 5 rows, 59a5b3b5
 -- budget: 190
+
+-- behind a security barrier, with a key that can fail
+SELECT id FROM live_orders ORDER BY placed DESC, 1 / (shop - 13), id LIMIT 3;
+-- answer: 3 rows, fec3e150
+-- budget: 190
+
+-- of a join of security barriers
+SELECT o.id FROM live_orders o JOIN live_customers c ON c.id = o.customer_id ORDER BY o.id DESC LIMIT 3;
+-- answer: 3 rows, fec3e150
+-- budget: 250
+
+-- of groups of security barriers
+SELECT c.id, count(o.id) FROM live_customers c LEFT JOIN live_orders o ON o.customer_id = c.id GROUP BY 1 ORDER BY 1 LIMIT 3;
+-- answer: 3 rows, 41ccfa39
+-- budget: 300

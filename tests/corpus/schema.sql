@@ -108,5 +108,6 @@ SELECT c.*, (SELECT count(*) FROM orders WHERE customer_id = c.id) AS orders,
 FROM customers c;
 CREATE VIEW spending AS SELECT customer_id, count(*) AS orders, sum(total) AS total FROM orders GROUP BY customer_id;
 CREATE VIEW live_orders WITH (security_barrier) AS SELECT * FROM orders WHERE shop <> 13;
+CREATE VIEW live_customers WITH (security_barrier) AS SELECT * FROM customers WHERE born <> 1950;
 
 ANALYZE;
