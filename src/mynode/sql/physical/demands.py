@@ -55,8 +55,8 @@ def demands_below(node: plan.QueryNode, demand: Demand) -> Iterable[tuple[plan.Q
         return ((node.left, demand),)
     first, second = (ALL_ROWS if is_whole else SOME_ROWS for is_whole in are_read_whole(node, demand.is_whole))
     match node:
-        case plan.Filter(kept=True):
-            first = ALL_ROWS  # Even below an EXISTS, it soon has read all rows.
+        case plan.Filter(kept=True) if demand.first_batch is None:
+            first = ALL_ROWS  # It soon has read all rows.
         case plan.Filter():
             first = replace(demand, is_filtered=True)
         case plan.Project():
