@@ -17,8 +17,8 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
-from itertools import chain, islice, repeat
-from operator import is_
+from itertools import chain, compress, islice, repeat
+from operator import add, is_
 from typing import Any, Final
 
 from msgspec.structs import replace
@@ -26,8 +26,8 @@ from msgspec.structs import replace
 from mynode.base import intake
 from mynode.base.errors import QueryMemoryError, TemporaryFileLimitError
 from mynode.base.frozen import Frozen
-from mynode.base.limits import DOMAIN_BYTES, KEPT_DIGESTS, KEPT_DIGESTS_BYTES
-from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.base.limits import DOMAIN_BYTES, KEPT_DIGESTS, KEPT_DIGESTS_BYTES, ROWS_PER_BATCH
+from mynode.base.pausing import portions_of, with_pauses
 from mynode.base.sql_errors import SerializationFailureError, SqlError
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, PerRow, in_batches
@@ -53,11 +53,12 @@ def dependent_join(node: physical.Apply, source: Batches, subquery: Batches) -> 
     asking = asking_for(node.question, columns)
     guard = None if node.guard is None else Compiler(columns).positions(node.guard)
     values_of = Compiler(columns).rows(None, node.keys) if node.keys else _no_values
+    uses_row = bool(columns_of(node.keys))
     is_exact = not any(has_equal_forms(each.type) for each in node.keys)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         memo = context.kept.get(token) or context.kept.setdefault(token, _Memo(context.memory))
-        return _Join(node, subquery, asking, guard, values_of, is_exact, memo, context).rows(source)
+        return _Join(node, subquery, asking, guard, values_of, uses_row, is_exact, memo, context).rows(source)
 
     return run
 
@@ -99,6 +100,7 @@ class _Join(Frozen):
     Attributes:
         guard: returns the positions of the rows that need the sub-query.
         values_of: returns the outer values of each row.
+        uses_row: whether the outer values can differ between the rows of this run.
         is_exact: whether equal outer values are the same in every respect, unlike `1 month` and `30 days`.
     """
 
@@ -107,6 +109,7 @@ class _Join(Frozen):
     asking: Asking
     guard: Callable[[Sequence[Row], ExecutionContext], list[int]] | None
     values_of: RowsFunction
+    uses_row: bool
     is_exact: bool
     memo: _Memo
     context: ExecutionContext
@@ -120,8 +123,13 @@ class _Join(Frozen):
             while portion := chunk[done : done + size]:
                 try:
                     asked = self._asked(portion)
-                    spilled = self._spilled(portion[asked[0]]) if asked else None
-                    for batch in () if spilled else intake.batches(self._answered(portion, asked)):
+                    shared = self._shared_digest(portion[asked[0]]) if asked else _MISSING
+                    if type(shared) is SpilledSet:
+                        with closing(shared) if node.keys else nullcontext():
+                            portion = portion[:1]  # It takes all further rows, which cannot be tried again.
+                            yield from self._looked_up(shared, chain([chunk[done:]], batches))
+                        return
+                    for batch in self._answered(portion, asked, shared):
                         yield batch
                         done += len(batch)
                 except (SqlError, QueryMemoryError, TemporaryFileLimitError, _TooLargeError) as error:
@@ -129,38 +137,48 @@ class _Join(Frozen):
                         raise
                     size, growth = len(portion) // 2, 2
                     continue
-                if spilled:
-                    with closing(spilled) if node.keys else nullcontext():
-                        yield from self._looked_up(spilled, chain([chunk[done:]], batches))
-                    return
                 size = min(size * growth, _ALL_ROWS)
 
     def _asked(self, rows: list[Row]) -> Sequence[int]:
         return range(len(rows)) if self.guard is None else self.guard(rows, self.context)
 
-    def _answered(self, rows: list[Row], asked: Sequence[int]) -> Iterator[Row]:
-        """The rows with their results. A sub-query that is not flat runs when its row is taken from the iterator."""
-        pause_if_due()
-        results: Iterable[Value] = self._results(rows if len(asked) == len(rows) else [rows[at] for at in asked])
-        if len(asked) < len(rows):
-            found, wanted, unused = iter(results), set(asked), None if self.node.columns[-1].nullable else False
-            results = (next(found) if at in wanted else unused for at in range(len(rows)))
-        return ((*row, result) for row, result in zip(rows, results, strict=True))
+    def _shared_digest(self, row: Row) -> Any:
+        """The digest, if it is the same for all rows of this run; otherwise `_MISSING`."""
+        if self.uses_row or not self.node.is_repeatable:
+            return _MISSING
+        (values,) = self.values_of([row], self.context)
+        digest = self.memo.digests.get(key := values if self.is_exact else exact(values), _MISSING)
+        return self._for_one(key, values) if digest is _MISSING else digest
 
-    def _results(self, rows: list[Row]) -> Iterable[Value]:
-        if not rows:
-            return ()
-        node, context = self.node, self.context
-        operands = repeat(()) if self.asking.operands is None else self.asking.operands(rows, context)
-        values = self.values_of(rows, context)
-        keys: Sequence[Hashable] = values if self.is_exact else list(map(exact, with_pauses(values)))
+    def _answered(self, rows: list[Row], asked: Sequence[int], shared: Any) -> Iterator[list[Row]]:
+        """The rows with their results. If the sub-query runs for single rows, it does so while the batches are read."""
+        asking, context = self.asking, self.context
+        own = rows if len(asked) == len(rows) else [rows[at] for at in asked]
+        operands = repeat(()) if asking.operands is None else asking.operands(own, context)
+        digests: list[Any] | None = [shared] * len(own)
+        if shared is _MISSING:
+            values = self.values_of(own, context)
+            keys: Sequence[Hashable] = values if self.is_exact else list(map(exact, with_pauses(values)))
+            digests = self._digests(keys, values)
+        results: Iterator[Value]
+        if digests is None:
+            results = map(self._result, with_pauses(keys), values, operands)
+        else:
+            results = map(asking.conclude, with_pauses(digests), operands)
+        if own is not rows:
+            found, wanted, unused = results, set(asked), None if self.node.columns[-1].nullable else False
+            results = (next(found) if at in wanted else unused for at in range(len(rows)))
+        answered = map(add, rows, zip(results, strict=True))
+        return intake.batches(answered) if digests is None else portions_of(answered, ROWS_PER_BATCH)
+
+    def _digests(self, keys: Sequence[Hashable], values: list[Row]) -> list[Any] | None:
+        """The digests for these outer values; None if some need single runs."""
         digests = list(map(self.memo.digests.get, with_pauses(keys), repeat(_MISSING)))
-        missing = {key: each for key, each, digest in zip(keys, values, digests, strict=True) if digest is _MISSING}
-        if node.is_flat and len(missing) > 1:
-            digests = list(map(self._for_domain(missing).get, with_pauses(keys), digests))
-        elif missing:
-            return map(self._result, with_pauses(keys), values, operands)
-        return map(self.asking.conclude, with_pauses(digests), operands)
+        are_missing = list(map(is_, digests, repeat(_MISSING)))
+        if not any(are_missing):
+            return digests
+        missing = dict(with_pauses(compress(zip(keys, values, strict=True), are_missing))) if self.node.is_flat else {}
+        return list(map(self._for_domain(missing).get, with_pauses(keys), digests)) if len(missing) > 1 else None
 
     def _result(self, key: Hashable, values: Row, operands: Row) -> Any:
         if (digest := self.memo.digests.get(key, _MISSING)) is _MISSING:
@@ -180,6 +198,7 @@ class _Join(Frozen):
                 raise _TooLargeError
             for row in rows:
                 found[row[0]].append(row[1:])
+        found = [rows or [self.node.default] for rows in found] if self.node.default else found
         digests = dict(zip(domain, map(asking.digest, with_pauses(found)), strict=True))
         self.memo.add(digests, size_bytes + estimated_bytes(list(domain.values())))
         return digests
@@ -194,6 +213,7 @@ class _Join(Frozen):
         batches: Iterator[list[Row]]
         if node.is_flat:
             batches = ([row[1:] for row in batch] for batch in self._flat_rows([values]))
+            batches = iter([list(chain.from_iterable(batches)) or [node.default]]) if node.default else batches
         else:
             context.outer.update(zip(node.outer, values, strict=True))
             batches = self.subquery(context)
@@ -217,15 +237,6 @@ class _Join(Frozen):
         if node.is_repeatable:
             self.memo.add({key: digest}, size_bytes)
         return digest
-
-    def _spilled(self, row: Row) -> SpilledSet | None:
-        """The values after IN, if they are the same for all rows and have outgrown memory."""
-        node = self.node
-        if not self.asking.is_set or columns_of(node.keys) or not node.is_repeatable:
-            return None
-        values = self.values_of([row], self.context)[0]
-        digest = self.memo.digests.get(key := values if self.is_exact else exact(values)) or self._for_one(key, values)
-        return digest if type(digest) is SpilledSet else None
 
     def _looked_up(self, values: SpilledSet, batches: Iterable[list[Row]]) -> Iterator[list[Row]]:
         """All further rows, which a spilled set answers together."""

@@ -27,6 +27,7 @@ def lowered_apply(
         node.guard,
         keys,
         tuple(each.id for each in outer),
+        default=node.question.default if isinstance(node.question, plan.ForDomain) else (),
         is_flat=isinstance(node.question, plan.ForDomain),
         is_repeatable=not (keys and has_effects) or _calls_only_once(node),
         has_effects=has_effects or any(map(is_volatile, expressions(node))),

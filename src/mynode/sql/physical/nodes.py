@@ -20,6 +20,7 @@ from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import AggregateCall, Expression, PlanColumn, SortKey, WindowCall
+from mynode.values.types import Row
 
 type Later[T] = Callable[[], T]
 type Counts = tuple[Expression | None, Expression | None]
@@ -346,6 +347,7 @@ class Apply(Node):
     Attributes:
         keys: the outer values of the sub-query.
         outer: the ids of their columns. A sub-query that `is_flat` has only one, for its whole domain.
+        default: see `plan.ForDomain`.
         is_repeatable: a result can be used again for the same outer values.
         has_effects: the sub-query or an operand is volatile.
         reads_ahead: it takes many batches at once, because each run may read whole tables.
@@ -357,6 +359,7 @@ class Apply(Node):
     guard: Expression | None
     keys: tuple[Expression, ...]
     outer: tuple[int, ...]
+    default: Row
     is_flat: bool
     is_repeatable: bool
     has_effects: bool

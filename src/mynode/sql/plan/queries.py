@@ -30,6 +30,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import AggregateCall, Expression, PlanColumn, WindowCall
 from mynode.sql.plan.expressions import SortKey as SortKey
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.values.types import Row
 
 # --- how a table is read ----------------------------------------------------------------------------------------------
 
@@ -580,6 +581,7 @@ class ForDomain(Frozen):
     Attributes:
         rows: the `OuterValue` of this column is the domain's rows, which a `FunctionRows` returns.
         is_whole: all outer rows will be needed. So the domain is as large as memory allows, and runs are few.
+        default: the row for a number without rows, such as (0,) for `count(*)`; empty if there is none.
         planned: the sub-query is planned for a domain with so many rows.
         values: about how many distinct outer values there are in all.
     """
@@ -588,6 +590,7 @@ class ForDomain(Frozen):
     keys: tuple[Expression, ...]
     rows: PlanColumn
     is_whole: bool
+    default: Row
     planned: int
     values: float
 

@@ -19,6 +19,7 @@ from mynode.sql import plan
 from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.rewriting import replaced, would_swell
+from mynode.sql.optimizer.single_rows import is_unique
 from mynode.sql.plan.effects import can_fail_for_some_rows, is_leakproof, node_can_fail_for_some_rows
 from mynode.sql.plan.expressions import (
     Call,
@@ -151,12 +152,17 @@ def _renamed(
 
 
 def selected(node: plan.QueryNode) -> tuple[plan.QueryNode, tuple[Expression, ...]]:
-    """The node below the projections at the top, and the values of the node's columns in terms of that."""
+    """The node below the projections and needless limits at the top, and the node's values in terms of that."""
     values: tuple[Expression, ...] = tuple(map(ColumnValue, node.columns))
-    while isinstance(node, plan.Project) and not any(would_swell(each, node) for each in values):
-        values = tuple([replaced(each, node.columns, node.values) for each in values])
+    while True:
+        match node:
+            case plan.Project() if not any(would_swell(each, node) for each in values):
+                values = tuple([replaced(each, node.columns, node.values) for each in values])
+            case plan.Limit(rows, Constant(int(limit)), None) if limit > 0 and is_unique(rows):
+                pass
+            case _:
+                return node, values
         node = node.input
-    return node, values
 
 
 def existence(node: plan.QueryNode) -> plan.QueryNode:

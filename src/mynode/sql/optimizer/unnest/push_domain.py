@@ -28,6 +28,7 @@ from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.functions.series import returning
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.optimizer.comparisons import equated_sides
+from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.rewriting import (
     change_expressions,
     change_inputs,
@@ -38,7 +39,7 @@ from mynode.sql.optimizer.rewriting import (
     with_first_input,
 )
 from mynode.sql.optimizer.single_rows import is_unique
-from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, pulled_up
+from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, pulled_up, selected
 from mynode.sql.plan.expressions import (
     DEFAULT_FRAME,
     And,
@@ -60,7 +61,7 @@ from mynode.sql.plan.expressions import (
     substitute,
 )
 from mynode.sql.plan.parts import WHOLE_DOMAIN, expressions, inputs, nodes, outer_columns, unfiltered
-from mynode.values.types import BIGINT, RECORD
+from mynode.values.types import BIGINT, RECORD, Row
 
 _MOST_PLANNED: Final = 200
 """A domain is planned for at most so many rows. If it has far more, look-ups change to a hash join by themselves."""
@@ -76,6 +77,8 @@ def with_domain(node: plan.Apply, count: float, *, is_whole: bool) -> plan.Apply
         return None
     planned = max(1, round(min(count, _MOST_PLANNED if is_whole else plan.FIRST_DOMAIN)))
     flattening = _Flattening(sorted(outer, key=lambda column: column.id), planned, is_whole=is_whole)
+    default = () if isinstance(node.question, plan.AnyRow) else _row_of_nothing(subquery)
+    flattening.defaulted = selected(subquery)[0] if default else None
     if isinstance(node.question, plan.AnyRow):
         flat, columns = flattening.tested(subquery), tuple[PlanColumn, ...]()
     else:
@@ -83,8 +86,18 @@ def with_domain(node: plan.Apply, count: float, *, is_whole: bool) -> plan.Apply
     if not flattening.pays:
         return None
     keys = tuple(ColumnValue(each) if each in own else OuterValue(each) for each in flattening.outer)
-    question = plan.ForDomain(node.question, keys, flattening.rows, is_whole, planned, count)
+    question = plan.ForDomain(node.question, keys, flattening.rows, is_whole, default, planned, count)
     return replace(node, subquery=_picked(flat.rows, (flat.number, *columns)), question=question)
+
+
+def _row_of_nothing(subquery: plan.QueryNode) -> Row:
+    """For aggregates of all rows, the result without rows, if that is constant. Then no join needs to supply it."""
+    totals, values = selected(subquery)
+    if not isinstance(totals, plan.Aggregation) or totals.keys or totals.more_keys or outer_columns_of(values):
+        return ()
+    empty = [Constant(call.aggregate.finish(call.aggregate.initial), call.type) for call in totals.aggregates]
+    row = [folded(replaced(value, totals.columns, empty)) for value in values]
+    return tuple(each.value for each in row if isinstance(each, Constant)) if set(map(type, row)) == {Constant} else ()
 
 
 def _can_flatten(node: plan.QueryNode, outer: set[PlanColumn]) -> bool:
@@ -149,6 +162,7 @@ class _Flattening:
     Attributes:
         outer: its outer columns, in the order of the domain's values.
         rows: the outer value of this column is the list of the domain's rows.
+        defaulted: an aggregation at the top whose row the operator supplies for the numbers without rows.
         pays: false if each row of the domain would be paired with all rows of a table. Single runs do no more than
             that, and may use a range of an index or stop early.
     """
@@ -156,6 +170,7 @@ class _Flattening:
     def __init__(self, outer: Sequence[PlanColumn], count: int, *, is_whole: bool) -> None:
         self.outer = outer
         self.rows = new_column(WHOLE_DOMAIN if is_whole else "outer values", RECORD, nullable=False)
+        self.defaulted: plan.QueryNode | None = None
         self.pays = True
         self._count = count
 
@@ -203,7 +218,9 @@ class _Flattening:
             case plan.Limit():
                 return _limited(own, below, has_one_row=is_unique(inputs(node)[0]))
             case plan.Aggregation():
-                return self._aggregation(own, below.number, needs_values=needs_values)
+                return self._aggregation(
+                    own, below.number, needs_values=needs_values, is_total=not own.keys and node is not self.defaulted
+                )
         unreachable("the node can be flattened")
 
     def _domain(self) -> _Flat:
@@ -252,11 +269,12 @@ class _Flattening:
         rows = plan.SetOperation(node.operator, left, right, (number, *node.columns))
         return self._with_values(plan.JoinKind.INNER, rows, number) if needs_values else _Flat(rows, number, {})
 
-    def _aggregation(self, node: plan.Aggregation, below: PlanColumn, *, needs_values: bool) -> _Flat:
+    def _aggregation(self, node: plan.Aggregation, below: PlanColumn, *, needs_values: bool, is_total: bool) -> _Flat:
+        """`is_total` says that each number needs a row."""
         number = new_column("number", BIGINT, nullable=False)
-        columns = node.columns if node.keys else tuple(column_for(ColumnValue(each)) for each in node.columns)
+        columns = tuple(column_for(ColumnValue(each)) for each in node.columns) if is_total else node.columns
         groups = replace(node, keys=(ColumnValue(below), *node.keys), columns=(number, *columns))
-        if node.keys:
+        if not is_total:
             return self._with_values(plan.JoinKind.INNER, groups, number) if needs_values else _Flat(groups, number, {})
         joined = self._with_values(plan.JoinKind.LEFT, groups, number)  # Without rows, `count(*)` is still 0.
         values = of_group_or_empty(node, columns, Not(IsNull(ColumnValue(replace(number, nullable=True)))))
