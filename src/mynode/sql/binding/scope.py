@@ -45,13 +45,13 @@ class ColumnIds:
         *,
         nullable: bool,
         source: str | None = None,
-        deferred: bool = False,
+        is_conditional: bool = False,
         declared: SqlType | None = None,
         origin: Origin = NO_ORIGIN,
     ) -> PlanColumn:
         """A new column. For the arguments see `PlanColumn`."""
         pause_if_due()
-        return PlanColumn(next(self._next), name, type_, nullable, source, deferred, declared, origin)
+        return PlanColumn(next(self._next), name, type_, nullable, source, is_conditional, declared, origin)
 
     def subquery_name(self, *, runs_once: bool) -> str:
         """The name of the next sub-query in EXPLAIN."""

@@ -138,7 +138,7 @@ class SubqueryResults:
         """
         name = self._ids.subquery_name(runs_once=not outer_columns(subquery))
         text = name.join(around)
-        column = self._ids.column(text, type_.base, nullable=nullable, source=name, deferred=self._conditional)
+        column = self._ids.column(text, type_.base, nullable=nullable, source=name, is_conditional=self._conditional)
         column = replace(column, declared=type_)
         self._made.append(Pending(subquery, question, column))
         self._pending.append(self._made[-1])

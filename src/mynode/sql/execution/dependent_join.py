@@ -44,6 +44,9 @@ from mynode.values.types import Row, Value
 
 _ALL_ROWS: Final = sys.maxsize
 _ENTRY_BYTES: Final = 200
+_SHARED_BY: Final = 2
+_SMALLEST_SHARE: Final = 32
+"""Once a statement holds as much as `_SHARED_BY` full chunks, further ones have only this fraction of their size."""
 _MISSING: Final = object()
 
 
@@ -118,7 +121,7 @@ class _Join(Frozen):
         node, batches = self.node, source(self.context)
         is_whole = node.is_read_whole or node.reads_ahead
         size, growth = (_ALL_ROWS, 1) if is_whole else (1, 1) if node.has_effects else (FIRST_DOMAIN, 2)
-        for chunk in _chunks(batches) if node.reads_ahead else batches:
+        for chunk in _chunks(batches, self.context.memory) if node.reads_ahead else batches:
             done = 0
             while portion := chunk[done : done + size]:
                 try:
@@ -250,16 +253,21 @@ class _Join(Frozen):
         return values.tested(questions(rows) for batch in batches for rows in in_batches(batch))
 
 
-def _chunks(batches: Iterable[list[Row]]) -> Iterator[list[Row]]:
-    """The batches, joined until they fill `DOMAIN_BYTES`."""
-    chunk: list[Row] = []
-    size_bytes = 0
-    for batch in batches:
-        chunk += batch
-        if (size_bytes := size_bytes + estimated_bytes(batch) + _ENTRY_BYTES * len(batch)) >= DOMAIN_BYTES:
+def _chunks(batches: Iterable[list[Row]], memory: Memory) -> Iterator[list[Row]]:
+    """The batches, joined until they fill `DOMAIN_BYTES`. If the statement holds much already, they are fewer."""
+    waiting, is_full = iter(batches), True
+    while is_full:
+        chunk: list[Row] = []
+        size_bytes, is_full = 0, False
+        with memory.holder() as hold:
+            for batch in waiting:
+                hold(batch)
+                chunk += batch
+                size_bytes += estimated_bytes(batch) + _ENTRY_BYTES * len(batch)
+                is_crowded = memory.held_bytes > _SHARED_BY * DOMAIN_BYTES
+                if is_full := size_bytes >= (DOMAIN_BYTES // _SMALLEST_SHARE if is_crowded else DOMAIN_BYTES):
+                    break
             yield chunk
-            chunk, size_bytes = [], 0
-    yield chunk
 
 
 def on_demand(node: physical.InitPlan, source: Batches, result: Batches) -> Batches:

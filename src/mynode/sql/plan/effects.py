@@ -93,7 +93,7 @@ def _own_risk(value: Expression) -> _Risk:
     match value:
         case Call():
             return _risk_of_call(value)
-        case ColumnValue() | OuterValue() if value.column.deferred:
+        case ColumnValue() | OuterValue() if value.column.is_conditional:
             return _Risk.BY_ROW
         case AggregateCall():
             return _risk_of_aggregate(value.aggregate)

@@ -38,7 +38,8 @@ class PlanColumn:
     Attributes:
         source: the name or alias of its table; None for a computed column.
         nullable: False if it certainly holds no NULL.
-        deferred: it is the result of a sub-query that only some rows need, as behind CASE; see `unnest.guards`.
+        is_conditional: it is the result of a sub-query that only some rows need, as behind CASE. Until the stage
+            `unnest` has given that a guard, no rule may move a use of the column away from its conditions.
         declared: its whole type, with modifiers and domain, if the binder knows more than `type`.
         origin: the table's column whose values it has, for PostgreSQL's clients.
     """
@@ -48,13 +49,15 @@ class PlanColumn:
     type: SqlType = field(compare=False)
     nullable: bool = field(compare=False)
     source: str | None = field(compare=False, default=None)
-    deferred: bool = field(compare=False, default=False)
+    is_conditional: bool = field(compare=False, default=False)
     declared: SqlType | None = field(compare=False, default=None)
     origin: Origin = field(compare=False, default=NO_ORIGIN)
 
     def called(self, name: str, source: str | None) -> PlanColumn:
         """The same column with other names. Each `SELECT *` passes here, and `replace` takes three times as long."""
-        return PlanColumn(self.id, name, self.type, self.nullable, source, self.deferred, self.declared, self.origin)
+        return PlanColumn(
+            self.id, name, self.type, self.nullable, source, self.is_conditional, self.declared, self.origin
+        )
 
     @property
     def declared_type(self) -> SqlType:

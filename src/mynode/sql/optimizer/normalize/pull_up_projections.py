@@ -89,7 +89,7 @@ def _above_join(join: plan.Join) -> plan.QueryNode:
         return join
     left, of_left = _split(join.left, tested, is_padded=join.kind is plan.JoinKind.FULL)
     right, of_right = _split(join.right, tested, is_padded=join.kind in _OUTER)
-    if (left is join.left and right is join.right) or any(column.deferred for column in join.columns):
+    if (left is join.left and right is join.right) or any(column.is_conditional for column in join.columns):
         return join
     values = {**of_left, **of_right}
     rows: plan.QueryNode = plan.Join(join.kind, left, right, join.condition and _with(values, join.condition))
@@ -127,7 +127,7 @@ def _values(node: plan.Project) -> _Values | None:
     for value in node.values:
         if _is_computed(value) and (is_volatile(value) or not (columns_in(value) or is_built_in(value))):
             return None
-    if any(column.deferred for column in node.input.columns):  # The projection decides when its sub-query runs.
+    if any(column.is_conditional for column in node.input.columns):  # The projection decides when its sub-query runs.
         return None
     return dict(zip(node.columns, node.values, strict=True))
 

@@ -2,7 +2,7 @@
 
     CASE WHEN a < 0 THEN 0 WHEN b OR (SELECT …) THEN 1 END      has the guard      a < 0 IS NOT TRUE AND b IS NOT TRUE
 
-The binder marks the column of such a sub-query as `deferred`.
+The binder marks the column of such a sub-query as one that `is_conditional`.
 """
 
 from __future__ import annotations
@@ -57,7 +57,7 @@ class Guards:
                     if column not in results:
                         continue
                     is_known = start is not None and len(way) <= _MOST_CONDITIONS
-                    own = () if not column.deferred else way if is_known else None
+                    own = () if not column.is_conditional else way if is_known else None
                     self._ways[column].append(None if isinstance(node, plan.Join) else own)
 
     def of(self, column: PlanColumn) -> Expression | None:
@@ -81,8 +81,7 @@ def _uses(node: plan.QueryNode, start: _Way) -> Iterator[tuple[PlanColumn, _Way]
             pairs = zip(node.values, node.columns, strict=True)
             waiting = [(value, start) for value, column in pairs if value != ColumnValue(column)]
         case plan.LookupJoin():  # The arguments of a function in FROM, or the counts of a LIMIT.
-            left = {column for column in node.left.columns if column.deferred} and set(node.left.columns)
-            values = (value for each in nodes(node.right) for value in expressions(each)) if left else ()
+            left, values = set(node.left.columns), (value for each in nodes(node.right) for value in expressions(each))
             waiting = [(as_inner(value, left), start) for value in values if left & outer_columns_of([value])]
         case _:
             waiting = [(value, start) for value in expressions(node)]

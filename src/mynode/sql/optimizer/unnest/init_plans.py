@@ -127,7 +127,7 @@ def _is_same_for_all_rows(node: plan.Apply, uses: _Uses, *, is_guarded: bool) ->
 
 def _has_effects_in_turn(node: plan.Apply) -> bool:
     """Whether it has effects that belong to its row. Those of one that only uses a query farther out do not."""
-    if not plan_is_volatile(node.subquery) or (only_locks(node.subquery) and not node.column.deferred):
+    if not plan_is_volatile(node.subquery) or (only_locks(node.subquery) and not node.column.is_conditional):
         return False
     outer = outer_columns(node.subquery)
     return not outer or not outer.isdisjoint(node.input.columns)

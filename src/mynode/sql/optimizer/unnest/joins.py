@@ -191,7 +191,7 @@ def below_join(node: plan.QueryNode) -> plan.QueryNode:
         return node
     if not isinstance(apply.input, (plan.Join, plan.LookupJoin)) or plan_is_volatile(apply.subquery):
         return node
-    if apply.column.deferred or is_volatile(node.condition) or any(map(is_volatile, expressions(apply))):
+    if apply.column.is_conditional or is_volatile(node.condition) or any(map(is_volatile, expressions(apply))):
         return node
     needed = (outer_columns(apply.subquery) | columns_of(expressions(apply))).intersection(apply.input.columns)
     lowered = _lowered(apply, needed, needed | columns_in(node.condition) - {apply.column}, is_worth=True)

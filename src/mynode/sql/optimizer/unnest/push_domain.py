@@ -226,7 +226,7 @@ class _Flattening:
     def _domain(self) -> _Flat:
         """A leaf with the domain's rows. Each use has columns of its own."""
         number = new_column("number", BIGINT, nullable=False)
-        values = {each: replace(column_for(ColumnValue(each)), deferred=False) for each in self.outer}
+        values = {each: column_for(ColumnValue(each)) for each in self.outer}
         columns = (number, *values.values())
         function = returning(plan.DOMAIN_ROWS, (RECORD,), tuple((each.name, each.type) for each in columns), iter)
         leaf = plan.FunctionRows((function,), ((OuterValue(self.rows),),), columns, count=self._count)

@@ -53,20 +53,25 @@ type _Paged = frozenset[PlanColumn] | None
 
 def unnest(top: plan.QueryNode, without: object = None) -> plan.QueryNode:
     """The normalized query, with each dependent join in its final form. Tests can leave out a rule of `normalize`."""
-    if not any(isinstance(node, (plan.Apply, plan.LookupJoin)) for node in nodes(top)):
+    if not _has_dependent_join(top):
         return top
-    if without is not prune_columns and any(
-        isinstance(each, plan.Apply) and each.column.deferred for each in nodes(top)
-    ):
-        top = prune_columns(top)  # A condition may have taken the value from a view, whose own use would need all rows.
+    is_guarded = any(isinstance(each, plan.Apply) and each.column.is_conditional for each in nodes(top))
+    if is_guarded and without is not prune_columns:  # A view's own use may be needless, once a condition has its value.
+        top = prune_columns(top)
     simple = with_guards_and_init_plans(rewrite_query(joins.with_semi_joins(top), laterals.as_join, joins.below_join))
     simple = top if simple is top else normalize(simple, without)
     final = _unnested(simple, runs_once=not outer_columns(simple))
     return simple if final is simple else normalize(final, without)
 
 
+def _has_dependent_join(top: plan.QueryNode) -> bool:
+    return any(isinstance(node, (plan.Apply, plan.LookupJoin)) for node in nodes(top))
+
+
 def _unnested(top: plan.QueryNode, *, runs_once: bool) -> plan.QueryNode:
     """Chooses the forms from the outermost sub-query inwards, because a domain also reaches into nested ones."""
+    if not _has_dependent_join(top):
+        return top
     downwards: list[tuple[plan.QueryNode, _Paged]] = [(top, None)]
     for node, paged in downwards:  # The list grows during the loop, because chains can be too deep for recursion.
         is_dependent = isinstance(node, (plan.Apply, plan.LookupJoin, plan.InitPlan, plan.Recursion))
@@ -84,7 +89,8 @@ def _unnested(top: plan.QueryNode, *, runs_once: bool) -> plan.QueryNode:
                 right = _unnested(new.right, runs_once=False)
                 new = new if right is new.right else replace(new, right=right)
             case plan.InitPlan():
-                new = replace(new, result=_unnested(new.result, runs_once=not new.outer))
+                result = _unnested(new.result, runs_once=not new.outer)
+                new = new if result is new.result else replace(new, result=result)
         changed[id(node)] = new
     return changed[id(top)]
 
@@ -106,28 +112,32 @@ def _paged_below(node: plan.QueryNode, paged: _Paged) -> _Paged:
 
 def _chosen(node: plan.Apply, paged: _Paged, *, runs_once: bool) -> plan.QueryNode:
     """The final form of one dependent join, whose input has its own already."""
-    outer = outer_columns(node.subquery)
-    keys = tuple(column for column in node.input.columns if column in outer)
-    if keys and not is_unique(node.input) and not plan_is_volatile(node.subquery):
-        if (computed := laterals.as_value(node)) is not None:
-            return computed
-        stops_early = any(map(_may_stop_early, nodes(node.subquery)))
-        asking, values = (
-            plan.Filter(node.input, node.guard) if node.guard else node.input,
-            tuple(map(ColumnValue, keys)),
-        )
-        count = estimated_rows(plan.Distinct(plan.Project(asking, values, tuple(map(column_for, values)))))
-        may_widen = runs_once and estimated_rows(asking) > _FEW_ROWS
+    outer, is_pure = outer_columns(node.subquery), not plan_is_volatile(node.subquery)
+    keys = tuple(ColumnValue(column) for column in node.input.columns if column in outer)
+    if keys and is_pure and not is_unique(node.input):
         is_whole = runs_once and (paged is None or node.column in paged) and not plan_is_volatile(node.input)
-        joined = _for_all_keys(node, count, stops_early=stops_early) if may_widen else None
-        if joined is not None and (is_whole or not node_can_fail_for_some_rows(joined)):  # as in `6 / count(*)`
+        if flat := laterals.as_value(node) or _without_loop(node, keys, runs_once=runs_once, is_whole=is_whole):
+            return flat
+    is_test, subquery = isinstance(node.question, plan.AnyRow), node.subquery
+    subquery = _unnested(existence(subquery) if is_test and is_pure else subquery, runs_once=not outer and not is_test)
+    return node if subquery is node.subquery else replace(node, subquery=subquery)
+
+
+def _without_loop(
+    node: plan.Apply, keys: tuple[ColumnValue, ...], *, runs_once: bool, is_whole: bool
+) -> plan.QueryNode | None:
+    """A left join or a join with the domain, for a sub-query that uses these columns of its row."""
+    asking = node.input if node.guard is None else plan.Filter(node.input, node.guard)
+    count = estimated_rows(plan.Distinct(plan.Project(asking, keys, tuple(map(column_for, keys)))))
+    stops_early = any(map(_may_stop_early, nodes(node.subquery)))
+    if runs_once and estimated_rows(asking) > _FEW_ROWS:
+        joined = _for_all_keys(node, count, stops_early=stops_early)
+        if joined and (is_whole or not node_can_fail_for_some_rows(joined)):  # `6 / count(*)` beyond a LIMIT
             return joined
-        stops_early |= isinstance(node.question, plan.AnyRow) and count < plan.FIRST_DOMAIN
-        if not stops_early and (flat := with_domain(node, count, is_whole=is_whole)) is not None:
-            return replace(flat, subquery=_unnested(flat.subquery, runs_once=is_whole))
-    is_test = isinstance(node.question, plan.AnyRow) and not plan_is_volatile(node.subquery)
-    subquery = plan.Project(existence(node.subquery), (), ()) if is_test else node.subquery
-    return replace(node, subquery=_unnested(subquery, runs_once=not outer and not is_test))
+    if stops_early or (isinstance(node.question, plan.AnyRow) and count < plan.FIRST_DOMAIN):
+        return None
+    flat = with_domain(node, count, is_whole=is_whole)
+    return flat and replace(flat, subquery=_unnested(flat.subquery, runs_once=is_whole))
 
 
 def _for_all_keys(node: plan.Apply, count: float, *, stops_early: bool) -> plan.QueryNode | None:
@@ -138,7 +148,10 @@ def _for_all_keys(node: plan.Apply, count: float, *, stops_early: bool) -> plan.
     scanned = max(map(estimated_rows, table_scans(groups)), default=0)
     if (stops_early or isinstance(node.question, plan.AnyRow)) and count * _ROWS_PER_RUN < scanned:
         return None
-    return joined if count >= _MOST_KEYS * estimated_rows(groups) else None
+    if count < _MOST_KEYS * estimated_rows(groups):
+        return None
+    right = _unnested(groups, runs_once=True)
+    return replace(joined, input=change_inputs(joined.input, lambda side: right if side is groups else side))
 
 
 def _may_stop_early(node: plan.QueryNode) -> bool:
