@@ -58,6 +58,12 @@ class _Length(Frozen):
     size_bytes: int = 2_000
 
 
+class _Seen(Frozen):
+    """Marks a stretch in the cache. A later scan that finds it knows that the stretch has not changed."""
+
+    size_bytes: int = 2_000
+
+
 class _Keys:
     """The keys of a stretch, as an item of the cache.
 
@@ -155,8 +161,13 @@ class ColumnScan:
         return runs()
 
     def _passing_keys(self, stretch: Stretch, user: Node, context: ExecutionContext, began: int) -> list[bytes] | None:
-        """None if the stretch is better read by rows: the transaction has written in it, or many rows pass."""
-        if (prefilter := self._prefilter) is None or not stretch.twigs:
+        """None if the stretch is better read by rows: many rows pass, or it is new or written by this transaction.
+
+        A write discards the columns of a whole stretch, but the rows of only one leaf. So the columns of a stretch are
+        decoded only once a second scan has found it unchanged.
+        """
+        if (prefilter := self._prefilter) is None or not COLUMN_CACHE.find(stretch):
+            COLUMN_CACHE.keep(stretch, {_Seen: _Seen()}, began)
             return None
         try:
             if (cached := self._by_cache(stretch, prefilter, context)) is not None:

@@ -45,7 +45,7 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
     with monkeypatch.context() as patch:
         patch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 10**6)
         expected = answer(twin(loaded), sql)
-    for _ in range(2):
+    for _ in range(3):
         assert answer(twin(loaded), sql) == expected
     assert decodings
 
@@ -75,15 +75,15 @@ def test_own_writes_are_seen(loaded, decodings):
 
 def test_the_whole_table_is_read(loaded, decodings):
     database = twin(loaded)
-    transaction = Transaction(database.view)
-    database.run(transaction, "DELETE FROM t WHERE k + id = 7005")
+    for _ in range(2):
+        database.run(transaction := Transaction(database.view), "DELETE FROM t WHERE k + id = 7005")
     assert decodings
     database.execute("UPDATE t SET k = 300 WHERE id = 11999")
     assert not database.commit(transaction)
 
 
 def test_explain_counts_each_row_once(loaded):
-    for condition, removed in (("k + id = 2", 11_761), ("k + id > 2", 118)):
+    for condition, removed in (("k + id = 2", 11_761), ("k + id = 4", 11_761), ("k + id > 2", 118)):
         shown = str(twin(loaded).rows(f"EXPLAIN ANALYZE DELETE FROM t WHERE {condition}"))
         assert "Vector Prefilter" in shown
         assert f"Rows Removed by Filter: {removed}'" in shown
