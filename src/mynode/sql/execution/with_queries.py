@@ -4,9 +4,10 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterator
 from dataclasses import dataclass
-from itertools import count
 from operator import itemgetter
-from typing import Any, Final
+from typing import Any
+
+from msgspec.structs import replace
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
@@ -16,9 +17,14 @@ from mynode.sql.execution.context import Batches, ExecutionContext, Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.physical import nodes as physical
 from mynode.sql.plan.expressions import PlanColumn
-from mynode.values.types import Row
+from mynode.values.types import Row, Value
 
-_MARKS: Final = count()
+
+@dataclass(eq=False, slots=True)
+class _Start:
+    """One start of a correlated `plan.With`. Its query uses these outer values, whichever reader asks first."""
+
+    outer: dict[int, Value]
 
 
 @dataclass(slots=True)
@@ -84,10 +90,11 @@ def shared[T](
     token = shared, key
 
     def run(context: ExecutionContext) -> Iterator[list[T]]:
-        mark = None if run_id is None else context.outer[run_id]
+        mark: Any = None if run_id is None else context.outer[run_id]
         known: _Run[T] | None = context.kept.get(token)
         if known is None or known.mark != mark:
-            batches = source(context.before_statement())  # This can raise already.
+            own = context if mark is None else replace(context, outer=dict(mark[0].outer))
+            batches = source(own.before_statement())  # This can raise already.
             if known is None:
                 context.held.append(_Newest(context.kept, token))
             else:
@@ -129,7 +136,8 @@ def offering(key: int, query: Callable[[], WithQuery], source: Batches, run_id: 
         return source(context) if run_id is None else marked(context, run_id)
 
     def marked(context: ExecutionContext, column: int) -> Iterator[list[Row]]:
-        mark = context.outer[column] = next(_MARKS)
+        context.outer.pop(column, None)  # Or each start would keep the one before alive.
+        mark = context.outer[column] = (_Start(dict(context.outer)),)
         for batch in source(context):
             yield batch
             context.outer[column] = mark  # The consumer may have started this node again in the meantime.

@@ -75,7 +75,9 @@ def _detached(
         if outer_columns(query) - _returned_by_changes(query):
             run = new_column(node.name, RECORD, nullable=False)
             runs[node.key] = OuterValue(run), estimated_rows(normalized(query))
-            return replace(node, input=_detached(node.input, shared, runs, normalized), query=query, run=run)
+            return replace(
+                node, input=_detached(node.input, shared, runs, normalized), query=query, is_materialized=True, run=run
+            )
         shared[node.key], node = replace(node, query=query), node.input
     if isinstance(node, plan.WithScan) and node.key in runs:
         return replace(node, run=runs[node.key][0], rows=runs[node.key][1])

@@ -179,7 +179,7 @@ class Lowering:
             case plan.With(name=""):
                 return physical.Materialize(node, below[1], node.key)
             case plan.With():
-                keeps_vectors = isinstance(below[1], physical.ToRows) and not (node.is_materialized or node.run)
+                keeps_vectors = isinstance(below[1], physical.ToRows) and not node.is_materialized
                 return physical.With(
                     node,
                     below[0],

@@ -595,6 +595,7 @@ def outer_columns_of(expressions: Iterable[Expression]) -> set[PlanColumn]:
 def _columns(waiting: list[Expression], kind: type[ColumnValue | OuterValue]) -> set[PlanColumn]:
     found: set[PlanColumn] = set()
     bit = kind.contains
+    pause_if_due()
     for node in waiting:  # The list grows during the loop.
         if isinstance(node, kind):
             found.add(node.column)

@@ -11,7 +11,7 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Sequence, Set
 from dataclasses import replace
-from typing import Final, cast
+from typing import Final
 
 from mynode.base.limits import MAX_GROUPING_KEYS
 from mynode.base.pausing import with_pauses
@@ -146,10 +146,9 @@ class _VolatileInputs:
         ordered = dict.fromkeys(without_order(key.value) for key in call.order)
         known = {value: self.column(value, test) for value in ordered if is_volatile(value)}
         call = replace(call, filter=test)
-        return cast(
-            "AggregateCall",
-            with_children(call, [self.column(substitute(each, known.get), test) for each in children(call)]),
-        )
+        changed = with_children(call, [self.column(substitute(each, known.get), test) for each in children(call)])
+        assert isinstance(changed, AggregateCall)
+        return changed
 
     def computed(self, rows: plan.QueryNode) -> plan.QueryNode:
         """The rows with the columns that have been asked for."""

@@ -8,9 +8,8 @@ An execution answers up to three questions (`Choice`), each about the plan that 
 | `Lengths` | about how long its arrays are            | `id = ANY ($1)`              |
 | `Shares`  | about how many rows its values select    | `state = $1`, `LIMIT $2`     |
 
-The answers so far are the key of a variant. The *general* plan knows no answer, and is correct for all values. It runs
-if a value cannot be computed, and then raises the error if it needs that value. It also runs if there are too many
-variants.
+The answers are the key of a variant. The *general* plan knows no answer, and is correct for all values. It runs if a
+value cannot be computed, and then raises the error if it needs that value. It also runs if there are too many variants.
 
 PostgreSQL plans each execution again instead, until one plan seems good enough for all. Here, planning takes as long as
 dozens of short executions.
@@ -39,7 +38,6 @@ from mynode.sql.variants.lengths import Lengths
 from mynode.sql.variants.shares import Shares
 from mynode.sql.variants.truths import Truths
 
-type Key = tuple[Hashable, ...]
 type _Finder = Callable[[Sequence[plan.QueryNode]], Choice[Any] | None]
 
 _FINDERS: Final[tuple[_Finder, ...]] = (Truths.among, Lengths.among)
@@ -53,17 +51,16 @@ class Variants:
         has_parameters: without any, only expressions such as `now()` can need variants.
     """
 
-    __slots__ = ("_compile", "_finders", "_planning", "_plans")
+    __slots__ = ("_compile", "_count", "_finders")
 
     def __init__(self, compile_: Callable[[plan.Plan, Knowledge], Execute], *, has_parameters: bool) -> None:
         self._compile = compile_
         self._finders = _FINDERS if has_parameters else ()
-        self._plans: dict[Key, Execute] = {}
-        self._planning = SingleFlight()
+        self._count = 0
 
     def around(self, general: Execute, statement: plan.Plan, knowledge: Knowledge) -> Execute:
         """Runs the variants of a logical plan. `general` is that plan, as it was compiled with this knowledge."""
-        return self._with_choices(general, statement, knowledge, (object(),), self._finders)
+        return self._with_choices(general, statement, knowledge, self._finders)
 
     def compiled(self, statement: plan.Plan, knowledge: Knowledge) -> Execute:
         """Like `around`, for another plan of the statement that is not compiled yet."""
@@ -71,18 +68,18 @@ class Variants:
         return self.around(self._compile(statement, knowledge), statement, knowledge)
 
     def _with_choices(
-        self, general: Execute, statement: plan.Plan, knowledge: Knowledge, key: Key, finders: Sequence[_Finder]
+        self, general: Execute, statement: plan.Plan, knowledge: Knowledge, finders: Sequence[_Finder]
     ) -> Execute:
         """The last choice is wrapped around the general plan first, so that it is the fallback of those before it."""
         if knowledge.asked and not knowledge.assumed:
-            general = self._choosing(Shares(knowledge.asked), general, statement, knowledge, (*key, Shares), ())
+            general = self._choosing(Shares(knowledge.asked), general, statement, knowledge, ())
         parts = _nodes_of(statement) if finders else []
         if {plan.Join, plan.ValueRows} <= set(map(type, parts)):  # The parameters may come from a joined SELECT.
             parts = _nodes_of(statement := change_top(statement, pull_up_projections))
         for at, find in reversed(list(enumerate(finders))):
             if (choice := find(parts)) is not None:
                 knowledge.is_used = True  # by the variants
-                general = self._choosing(choice, general, statement, knowledge, (*key, find), finders[at + 1 :])
+                general = self._choosing(choice, general, statement, knowledge, finders[at + 1 :])
         return general
 
     def _choosing(
@@ -91,15 +88,17 @@ class Variants:
         general: Execute,
         statement: plan.Plan,
         knowledge: Knowledge,
-        key: Key,
         later: Sequence[_Finder],
     ) -> Execute:
-        compute, plans = Compiler().values(choice.values), self._plans
+        compute, planning = Compiler().values(choice.values), SingleFlight()
+        plans: dict[Hashable, Execute] = {}
 
-        def make(own: Key) -> Execute:
-            special, shares = choice.assuming(own[-1], statement)
+        def make(answer: Hashable) -> Execute:
+            special, shares = choice.assuming(answer, statement)
             known = knowledge.assuming(shares)
-            return plans.setdefault(own, self._with_choices(self._compile(special, known), special, known, own, later))
+            variant = self._with_choices(self._compile(special, known), special, known, later)
+            self._count += answer not in plans
+            return plans.setdefault(answer, variant)
 
         def run(context: ExecutionContext) -> Execution:
             try:
@@ -109,10 +108,10 @@ class Variants:
             if found is None:
                 return general(context)
             answer, further = found
-            if (variant := plans.get(own := (key, answer))) is None:
-                if len(plans) >= PLAN_VARIANTS:
+            if (variant := plans.get(answer)) is None:
+                if self._count >= PLAN_VARIANTS:
                     return general(context)
-                variant = self._planning.get(own, partial(plans.get, own), partial(make, own))
+                variant = planning.get(answer, partial(plans.get, answer), partial(make, answer))
             return variant(replace(context, parameters=(*context.parameters, *further)) if further else context)
 
         return run

@@ -141,9 +141,9 @@ def _apply(node: plan.Apply, wanted: Wanted, descend: Descend) -> plan.QueryNode
 
 
 def _with(node: plan.With, users: plan.QueryNode, descend: Descend) -> plan.QueryNode:
-    """The query keeps the columns that its users read. A materialized one may have more users in another plan."""
+    """The query keeps the columns that its users read. A materialized one may have more users elsewhere."""
     uses = [each for each in with_scans(users) if each.key == node.key]
-    if not uses:
+    if not uses and (node.run is None or node.run not in outer_columns(users)):
         return users
     ids = {id_ for each in uses for id_ in each.picked}
     columns = [column for column in node.query.columns if node.is_materialized or column.id in ids]
