@@ -126,3 +126,13 @@ DELETE FROM messages WHERE id = $1 RETURNING at;
 SELECT id FROM live_orders ORDER BY placed LIMIT 2 FOR UPDATE SKIP LOCKED;
 -- answer: 2 rows, f34071ab
 -- budget: 200
+
+-- DELETE by a key from a sub-query
+DELETE FROM reviews WHERE id = (SELECT max(id) FROM regions) RETURNING id;
+-- answer: 1 rows, 68af48d9
+-- budget: 170
+
+-- UPDATE by a key from a sub-query
+UPDATE reviews SET stars = 1 WHERE id = (SELECT max(id) FROM regions) RETURNING id;
+-- answer: 1 rows, 68af48d9
+-- budget: 150

@@ -91,7 +91,7 @@ class _Uses:
     """
 
     def __init__(self, top: plan.QueryNode) -> None:
-        self.fixed = set(top.columns)
+        self.fixed: set[PlanColumn] = set()
         self._users: defaultdict[PlanColumn, list[plan.QueryNode]] = defaultdict(list)
         for node in nodes(top):
             if isinstance(node, (plan.Project, plan.Aggregation, plan.Distinct)):
