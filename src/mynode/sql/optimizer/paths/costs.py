@@ -51,7 +51,7 @@ from mynode.values.types import SHORT_TYPES, TEXT
 RUN: Final = 20.0
 """Starting a scan, or restarting a sub-plan for one outer row."""
 LEAST_LOOKUP: Final = 8.0
-"""In place of `RUN`, if a join finds the partners of many rows at once."""
+"""In place of `RUN`, if a join finds the partners of many rows at once. Twice that if a key can have several."""
 UNEVEN: Final = 2
 """The rows that pass a filter are seldom spread evenly, so the first ones take this much longer to find."""
 
@@ -281,7 +281,8 @@ def lookup_join_cost(left: Cost, kind: plan.JoinKind, lookup: plan.QueryNode, ro
     right, scan, runs = cost_of(lookup), below_filter(lookup), left.rows
     each = max(RUN, right.until(fraction_of(1, right.rows))) if kind in plan.ONE_SIDED else right.total
     if isinstance(scan, plan.PathScan) and kind not in plan.ONE_SIDED:
-        each -= RUN - LEAST_LOOKUP if can_batch(scan) and has_statistics(scan) else 0
+        if can_batch(scan) and has_statistics(scan):
+            each -= RUN - LEAST_LOOKUP * (1 if finds_single_rows(scan) else 2)
         if isinstance(scan.access, plan.KeyPoints) and not finds_single_rows(scan):
             # Several columns often find more rows than the product of their shares predicts.
             runs = max(runs, rows / max(1, cost_of(scan).rows))

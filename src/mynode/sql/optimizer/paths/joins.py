@@ -46,7 +46,7 @@ from mynode.sql.optimizer.paths.goals import ALL_ROWS, Cut, Goal, Order
 from mynode.sql.optimizer.paths.join_graph import JoinCondition, JoinGraph, Step, members
 from mynode.sql.optimizer.paths.join_orders import JoinOrders
 from mynode.sql.optimizer.paths.keys import is_by_key
-from mynode.sql.optimizer.paths.plans import filter_of, most_rows
+from mynode.sql.optimizer.paths.plans import filter_of, most_rows, sorts_first
 from mynode.sql.optimizer.paths.relations import BETTER, Relation, Relations
 from mynode.sql.optimizer.rewriting import column_for, with_key
 from mynode.sql.optimizer.single_rows import has_one_row, is_one_to_one
@@ -68,6 +68,8 @@ type _Way = tuple[Cost, Callable[[], plan.QueryNode]]
 
 _FEWEST_RUNS: Final = 10
 """A look-up that reads much counts so often at least, because an estimate of fewer rows is too often wrong."""
+_MOST_SORTED: Final = 1_000
+"""More rows are not sorted in the hope that a join accepts the first. No budget counts the rows of a sort."""
 _MANY_INPUTS: Final = 30
 
 
@@ -194,6 +196,10 @@ class _Joins:
         if is_dependent and not self._can_follow(left, right.bit_length() - 1, goal):
             return
         if (rows := self.relation(left).as_input(goal)) is None:
+            return
+        step = graph.inputs[right.bit_length() - 1].step if is_dependent else None
+        may_reject = step is None or (isinstance(step, plan.Join) and step.kind in plan.ONE_SIDED)
+        if may_reject and goal.order and goal.fraction < 1 and graph.rows(left) > _MOST_SORTED and sorts_first(rows):
             return
         conditions = graph.between(left, right)
         if is_dependent:
