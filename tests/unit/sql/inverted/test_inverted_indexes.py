@@ -251,9 +251,10 @@ def documents():
 
 @pytest.mark.parametrize(("query", "parsed"), [("all & w7:*", 0), ("all & !w13", 0), ("all <-> w13", 1)])
 def test_only_a_phrase_needs_the_documents_again(documents, monkeypatch, query, parsed):
-    texts = []
+    sql, texts = "SELECT id FROM t WHERE to_tsvector('simple', s) @@ $1::tsquery AND owner = 3", []
+    documents.rows(sql, (query,))  # The planner tries the condition on a value of the statistics.
     monkeypatch.setattr(text_documents, "pieces", lambda text: texts.append(text) or pieces(text))
-    assert documents.rows("SELECT id FROM t WHERE to_tsvector('simple', s) @@ $1::tsquery AND owner = 3", (query,))
+    assert documents.rows(sql, (query,))
     assert len(texts) == parsed
 
 

@@ -291,7 +291,11 @@ def lookup_join_cost(left: Cost, kind: plan.JoinKind, lookup: plan.QueryNode, ro
             _, work, read_set = _scan_costs(scan)
             each -= max(0, work - _bulk(scan.table_rows) * _READ / max(1, runs))
             each -= max(0, read_set - _cost_of_read_set(scan, inf) / max(1, runs))
-    return Cost(left.startup + right.startup, left.total + right.startup + runs * each, rows)
+    elif kind not in plan.ONE_SIDED:  # All runs together put a table into the read set once at most.
+        for each_scan in table_scans(inputs(lookup)[0] if isinstance(lookup, plan.Adaptive) else lookup):
+            if isinstance(each_scan, plan.PathScan) and is_by_key(each_scan):
+                each -= max(0, _scan_costs(each_scan)[2] - _cost_of_read_set(each_scan, inf) / max(1, runs))
+    return Cost(left.startup + right.startup, left.total + right.startup + runs * max(LEAST_LOOKUP, each), rows)
 
 
 def _apply_cost(left: Cost, node: plan.Apply) -> Cost:

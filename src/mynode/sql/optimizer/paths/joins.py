@@ -90,6 +90,9 @@ class _JoinSet(Relation):
         super().__init__()
         self._joins, self._joined = joins, joined
 
+    def close(self) -> None:
+        self._joins.close()
+
     def obvious(self, goal: Goal) -> plan.QueryNode | None:
         """A cut comes before a join that returns each left row, since the first left rows give its first rows."""
         if goal.cut is None:
@@ -179,6 +182,9 @@ class _Joins:
         joined = (at for at, each in enumerate(graph.inputs) if each.step is None or isinstance(each.step, plan.Join))
         self._varying = sum(1 << number for number in joined if is_repeated(graph.inputs[number].node))
         """The inputs that depend on an outer row."""
+
+    def close(self) -> None:
+        self._sets.clear()
 
     def relation(self, joined: int) -> Relation:
         if (found := self._sets.get(joined)) is None:

@@ -57,6 +57,10 @@ class Relation(ABC):
         """A plan that meets the goal and needs no comparison, if there is one. It then holds for all data."""
         return None
 
+    def close(self) -> None:
+        """Forget all plans, and whatever refers back to this relation."""
+        self._best.clear()
+
     @abstractmethod
     def paths(self, goal: Goal) -> Iterable[plan.QueryNode]:
         """Plans that meet the goal without an enforcer on top. Only an order or a cut can leave none."""

@@ -25,6 +25,7 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Set
+from contextlib import closing
 from functools import cached_property
 from typing import Final, override
 
@@ -48,7 +49,8 @@ _MOST_RELATIONS: Final = 1_000
 
 def choose_paths(top: plan.QueryNode) -> plan.QueryNode:
     """The cheapest plan that the search finds for a logical query. It has the same columns."""
-    return with_only(Search(top).of(top).best(_RESULT), top.columns)
+    with closing(Search(top)) as search:
+        return with_only(search.of(top).best(_RESULT), top.columns)
 
 
 def plainest_paths(top: plan.QueryNode) -> plan.QueryNode:
@@ -75,6 +77,12 @@ class Search(Relations):
         if (found := self._known.get(id(node))) is None:
             found = self._known[id(node)] = self._new(node), node
         return found[0]
+
+    def close(self) -> None:
+        """Free the relations now. They refer to each other, and the collector of cycles seldom runs."""
+        for relation, _ in self._known.values():
+            relation.close()
+        self._known.clear()
 
     def _new(self, node: plan.QueryNode) -> Relation:
         match below_filter(node):
