@@ -446,7 +446,7 @@ class ChangePlanner:
             source, computed = target.source(changed.scan.table_columns, changed.scan.key)
             scope = side_by_side(Scope((source,)), changed.sources, statement.position)
         returning = self._returning(statement.returning, scope, (*changed.scan.columns, *others), computed)
-        if changed.repeats or target.is_view:
+        if target.is_view or node.columns != changed.scan.columns:  # A sub-query that is passed on cannot be a key.
             passed = (*changed.scan.columns, *_returned(others, returning))
             node = plan.Project(node, tuple(map(ColumnValue, passed)), passed)
         foreign_keys = references.of_delete(table, self._tables, self._ids)
