@@ -25,7 +25,6 @@ from mynode.actors.protocol import (
     StateMessage,
 )
 from mynode.actors.raft import RaftActor
-from mynode.actors.shared.clear_gate import ClearGate
 from mynode.actors.shared.health import Health
 from mynode.actors.shared.links import PeerLinks
 from mynode.base.disk.memory import MemoryDisk
@@ -75,7 +74,6 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         health=Health(),
         ticker=Ticker(TICK_MS / 1000),
         tracer=lonely_tracer(),
-        gate=ClearGate(),
         space=Mock(is_tight=False),
     )
     async with trio.open_nursery() as nursery:

@@ -121,8 +121,7 @@ class RaftCluster:
     def step(self, node_id: NodeId, *events: Event) -> Effects:
         """Step a living core, and carry out its effects as far as they need no fsync and no load."""
         node = self.nodes[node_id]
-        clear_in = node.disk.hard_state.term if node.core.last_index % 3 == 0 else None  # if there is a gate
-        effects = node.core.step(events, self.clocks_ms[node_id], gate_clear_in=clear_in)
+        effects = node.core.step(events, self.clocks_ms[node_id])
         node.core.check_invariants()
         invariant(
             not effects.objections or self._has_liar, f"what an honest node said is refused: {effects.objections}"

@@ -390,7 +390,7 @@ class OfferProposals(Frozen):
 
 
 class Appended(Frozen):
-    """From raft: of the last `AdmitProposals`, or past a `ClearGate`, these are in the log. It ends at `last_index`."""
+    """From raft: of the last `AdmitProposals`, these are in the log. It ends at `last_index`."""
 
     term: Term
     proposals: Sequence[Proposal]

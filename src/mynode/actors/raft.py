@@ -49,7 +49,6 @@ from mynode.actors.protocol import (
     TickNow,
     TransferAsk,
 )
-from mynode.actors.shared.clear_gate import ClearGate
 from mynode.actors.shared.health import Health, Trouble
 from mynode.actors.shared.links import PeerLinks
 from mynode.actors.shared.space import DiskSpace
@@ -127,7 +126,6 @@ class RaftActor:
         health: Health,
         tracer: Tracer,
         ticker: Ticker,
-        gate: ClearGate,
         space: DiskSpace,
     ) -> None:
         """`clock` measures leases and round trips in seconds, and must never stop. `now_ms` dates new entries."""
@@ -140,7 +138,6 @@ class RaftActor:
         self._log_store = log_store
         self._state_machine = state_machine
         self._locks = locks
-        self._gate = gate
         self._space = space
         self._front = front
         self._links = links
@@ -178,7 +175,7 @@ class RaftActor:
         """Why the node stores no more entries, although its log could still be written."""
         self._operators = OperatorAsks(core.status().node_id)
         self._admitting: Term | None = None
-        """The term of the `AdmitProposals` in the running step, or of the clear gate that proposals have passed."""
+        """The term of the `AdmitProposals` in the running step."""
         self._last_leader: NodeId | None = None
 
     async def run(self) -> None:
@@ -219,11 +216,8 @@ class RaftActor:
         events_ = self._events(batch, abandoned)
         # Read the clock after the batch has arrived: a lease must still hold when a read is requested.
         clock_ms = 1_000 * self._clock()
-        clear_in = None if self._locks else self._gate.term  # Requests that wait there come first.
-        effects = self._core.step(events_, clock_ms, self._now_ms, clear_in)
+        effects = self._core.step(events_, clock_ms, self._now_ms)
         self._published.standing = self._core.standing()
-        if effects.admitted and clear_in is not None:
-            self._admitting = clear_in
         if abandoned:
             self._answer_abandoned(abandoned, effects)
         self._carry_out(effects)

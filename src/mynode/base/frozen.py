@@ -28,6 +28,8 @@ class _Fields:
 class Frozen(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields=True):
     """Like a frozen dataclass with slots, but several times as quick to define and to instantiate.
 
+    As dataclasses, its subclasses would add half to the time in which a node starts (benches/idle.py).
+
     `replace`, `fields` and the other functions of `dataclasses` work on it. msgspec encodes it as an array of its
     fields, after its `tag` if it has one, and checks their types when it decodes it.
     """

@@ -17,7 +17,7 @@ lazy from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INT
 def main() -> None:
     """Run the command line. Expected errors are shown in one line, without a traceback."""
     prepare_streams()
-    gc.set_threshold(50_000)  # Imports create many objects, but no garbage.
+    gc.set_threshold(50_000)  # Imports make no garbage. A node starts an eighth sooner (benches/idle.py).
     code: str | int | None
     try:
         _run(sys.argv[1:])

@@ -1,6 +1,7 @@
 """`mynode node` and `mynode cluster`. They import as little as possible, because it stays in the memory of every node.
 
-So their usual command lines bypass typer, which takes 15 MB with pydantic and rich. Help and mistakes are left to it.
+So their usual command lines bypass typer, and keep pydantic out. With both, a node takes 124 MB instead of 112
+(benches/idle.py). Help and mistakes are left to typer.
 """
 
 from __future__ import annotations

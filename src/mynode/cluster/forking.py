@@ -1,5 +1,7 @@
 """Starts nodes as forks of the launcher, on Linux. Then MyNode is imported once, and its memory is shared.
 
+Five nodes answer in a third of the time, and take half the memory (benches/idle.py).
+
 Only a process without threads and without an event loop can fork. So the launcher does this before it starts Trio, and
 a node that restarts later is an ordinary child process.
 """

@@ -80,7 +80,8 @@ def collect_garbage_rarely() -> None:
     objects are still collected often, 2,000 at a time. They include all tree nodes copied since the last collection,
     with their keys and records; if a collection waited for 20,000 new records, which building an index spreads over the
     whole tree, it would take up to a second. The second generation is collected after 40,000 objects, as otherwise a
-    query that keeps a million rows would pause the node for a quarter of a second.
+    query that keeps a million rows would pause the node for a quarter of a second. Freezing the code saves
+    each full collection a tenth of a second (benches/loop_stalls.py).
     """
     gc.collect()
     gc.freeze()

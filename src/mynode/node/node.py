@@ -92,9 +92,9 @@ from mynode.actors.protocol import (
 from mynode.actors.raft import RaftActor
 from mynode.actors.rpc_front import MakeSession, RpcFrontActor
 from mynode.actors.shared.alarms import Alarms
-from mynode.actors.shared.clear_gate import ClearGate
 from mynode.actors.shared.counters import LeaderCounters
 from mynode.actors.shared.entrance import Entrance
+from mynode.actors.shared.gate_preview import GatePreview
 from mynode.actors.shared.health import Health
 from mynode.actors.shared.links import PeerLinks
 from mynode.actors.shared.pace import Pacer
@@ -247,7 +247,7 @@ class Node:
         node_id, surroundings, clock = self.node_id, self._surroundings, self.clock
         self.health = Health()
         self._alarms = Alarms()
-        self._gate = ClearGate()
+        self._gate = GatePreview()
         self.releases = releases = PeerReleases(node_id, self.raft, self.newest_view)
         self.tracer = Tracer(
             node_id, now_us=lambda: int(clock.now().timestamp() * 1_000_000), post=self._links.post, raft=self.raft
@@ -411,7 +411,6 @@ class Node:
             clock=self._surroundings.monotonic,
             now_ms=self.clock.now_ms,
             ticker=Ticker(self._timing.tick_ms / 1000, self._surroundings.sleep, self._surroundings.monotonic),
-            gate=self._gate,
             health=self.health,
             tracer=self.tracer,
             space=self.space,

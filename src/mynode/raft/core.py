@@ -143,20 +143,17 @@ class RaftCore:
         events: Sequence[Event],
         clock_ms: float | None = None,
         time_ms: Callable[[], int] = lambda: 0,
-        gate_clear_in: Term | None = None,
     ) -> Effects:
         """Process events in order, ticks last, and return what the caller must do; see `Effects`.
 
         `clock_ms` is read after the events arrived, from a clock that also runs while the machine sleeps. Only leases
         rely on it; a leader also uses it to prefer near followers. `time_ms()` becomes `Entry.time_ms` of entries that
-        a leader appends; no decision depends on it. If `gate_clear_in` is the term, the gate would let everything pass
-        now, so nothing is offered to it.
+        a leader appends; no decision depends on it.
         """
         effects = self._state.effects = Effects()
         self._term_before = self._state.term
         self._state.clock_ms = clock_ms
         self._state.time_ms = time_ms
-        self._state.gate_clear_in = gate_clear_in
         ticks = 0
         for event in events:
             match event:

@@ -142,8 +142,6 @@ class Proposals:
         state = self._state
         if not state.config.is_gated:
             self._append(proposals)
-        elif state.gate_clear_in == state.term:
-            self.admit([Offered(origin, proposal) for proposal in proposals], is_handing_over=False)
         else:
             state.effects.offered += [Offered(origin, proposal) for proposal in proposals]
 

@@ -17,8 +17,8 @@ from mynode.raft.messages import Entry, Message
 class NodeState:
     """One node's Raft state. Every part may read it; each field has one or two writers:
 
-    - `core` writes `term`, `voted_for`, `role`, `leader`, `now` (ticks since the start), `clock_ms`, `time_ms` and
-      `gate_clear_in` (the readings that came with the running step) and `disk_silent_since`.
+    - `core` writes `term`, `voted_for`, `role`, `leader`, `now` (ticks since the start), `clock_ms` and `time_ms`
+      (the readings that came with the running step) and `disk_silent_since`.
     - `Proposals` and `AppendReceiver` append to `log`.
     - `Leadership` and `AppendReceiver` raise `commit`.
     - The configuration changes only with the log, through `config_appended` and `config_truncated`.
@@ -37,7 +37,6 @@ class NodeState:
         self.now = 0
         self.clock_ms: float | None = None
         self.time_ms: Callable[[], int] = lambda: 0
-        self.gate_clear_in: Term | None = None
         self.disk_silent_since: int | None = None
         """The tick since which persists have been waiting without any finishing; None if none are waiting."""
         self.log = Log(restored, config.log_tail_bytes)

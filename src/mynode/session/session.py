@@ -387,10 +387,10 @@ class Session:
     def _vacuum_full(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         if self.data.block is not None:
             raise ActiveTransactionError("VACUUM FULL cannot run inside a transaction block")
-        if (errand := (yield from checked_vacuum(self._runner, self._engine, parsed))) is None:
+        if (vacuum := (yield from checked_vacuum(self._runner, self._engine, parsed))) is None:
             yield self._runner.done(request, SKIPPED, request.floor)
             return
-        self._registry.backends.host.vacuum(errand)
+        self._registry.backends.host.vacuum(vacuum)
         yield from (self._autocommit.read if parsed.is_read_only else self._autocommit.write)(request, parsed)
 
     def _explain_trace(self, request: StatementRequest, control: ast.ExplainTrace) -> Steps[None]:

@@ -165,11 +165,6 @@ class LockManager:
         return not self._awaited
 
     @property
-    def is_clear(self) -> bool:
-        """Whether `admit` would let every proposal pass, and no other is on its way through the gate."""
-        return not (self._awaited or self.table or self._admitted or self._offered)
-
-    @property
     def has_holders(self) -> bool:
         """False if `must_wait` is certainly false."""
         return bool(self.table) or self._unapplied.has_released

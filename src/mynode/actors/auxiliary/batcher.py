@@ -18,7 +18,7 @@ from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.actors.shared.alarms import Alarms
-from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.gate_preview import GatePreview
 from mynode.actors.shared.links import PeerLinks
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import MyNodeError, OutcomeUnknownError
@@ -100,7 +100,7 @@ class BatcherActor:
         links: PeerLinks,
         leader: AsyncValue[LeaderChange | None],
         alarms: Alarms,
-        gate: ClearGate,
+        gate: GatePreview,
         scheduler: Scheduler,
     ) -> None:
         self._node_id = node_id

@@ -33,7 +33,7 @@ from mynode.actors.protocol import (
     WakeUp,
 )
 from mynode.actors.shared.alarms import Alarms
-from mynode.actors.shared.clear_gate import ClearGate
+from mynode.actors.shared.gate_preview import GatePreview
 from mynode.actors.shared.links import PeerLinks
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId
@@ -109,7 +109,7 @@ class LocksActor:
         access: StateAccess,
         links: PeerLinks,
         alarms: Alarms,
-        gate: ClearGate,
+        gate: GatePreview,
         shared: NodeLocks,
         lose_advisory_locks: Callable[[float, ReadView], None],
         random: Random,
@@ -140,7 +140,6 @@ class LocksActor:
                 while True:
                     self._handle_all(await self._inbox.drain())
                     manager = self._manager
-                    self._gate.term = manager.term if manager is not None and manager.is_clear else None
                     self._gate.held = None if manager is None else manager.table.held_against_batches
                     self._gate.must_wait = manager.must_wait if manager is not None and manager.has_holders else None
                     for epoch, search in self._client.probes():

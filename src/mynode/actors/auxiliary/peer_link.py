@@ -65,7 +65,10 @@ class PeerLinkActor:
         """The peer's incarnation, if the configuration records it."""
 
     def post(self, batch: PeerBatch) -> bool:
-        """Send messages at once if no others wait, or else queue them. Returns False if the queue is full."""
+        """Send messages at once if no others wait, or else queue them. Returns False if the queue is full.
+
+        Always waking the actor would add a quarter to the processor time of `select-only:1` (benches/postgres.py).
+        """
         stream = self._idle_stream
         return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.offer(batch)
 

@@ -1,4 +1,7 @@
-"""A thread for the raft log. A job takes a third of the processor time that it takes with `trio.to_thread`."""
+"""A thread for the raft log.
+
+With `trio.to_thread`, `simple-update:1` takes about a tenth more processor time (benches/postgres.py).
+"""
 
 from __future__ import annotations
 

@@ -4,7 +4,7 @@
     raft gets                         1-5, heartbeat    6-11, a write: the sleep ends
 
 Raft gets all ticks that have passed before it gets a later message. So it never takes a message to be older than it is,
-which leases rely on.
+which leases rely on. Without these sleeps, an idle cluster takes over three times the processor time (benches/idle.py).
 """
 
 from __future__ import annotations

@@ -1,7 +1,6 @@
-"""Deadlines that cost almost nothing unless they pass.
+"""Deadlines for work that has no task of its own, and so no cancel scope: statements in a batch, and idle sessions.
 
-Every statement has a deadline, and hardly any reaches it. A cancel scope for each would take a tenth of the time of a
-short statement. Here, one timer waits for the earliest deadline, and is not told when an alarm is cleared:
+Hardly any deadline passes. So one timer waits for the earliest, and is not told when an alarm is cleared:
 
     0.0 s    set A for 30.0 s     the timer is set for 30.0 s
     0.1 s    clear A
