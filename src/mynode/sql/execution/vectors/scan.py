@@ -166,7 +166,8 @@ class ColumnScan:
         A write discards the columns of a whole stretch, but the rows of only one leaf. So the columns of a stretch are
         decoded only once a second scan has found it unchanged.
         """
-        if (prefilter := self._prefilter) is None or not COLUMN_CACHE.find(stretch):
+        kept, prefilter = COLUMN_CACHE.find(stretch), self._prefilter
+        if prefilter is None or not (_Seen in kept or self._can_prefilter(kept, prefilter)):
             COLUMN_CACHE.keep(stretch, {_Seen: _Seen()}, began)
             return None
         try:
