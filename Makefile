@@ -60,6 +60,7 @@ metamorphic: .venv/.dev ## Check 100,000 random queries against one another; pri
 comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 and, if installed, PostgreSQL 15
 	@$(BIN)/python -m tests.support.sqlite_comparison
 	@$(BIN)/python -m tests.support.postgres_comparison
+	@$(BIN)/python -m tests.support.subquery_comparison
 	@$(BIN)/python -m tests.support.large_comparison
 	@$(BIN)/python -m tests.support.postgres_workloads
 
