@@ -434,3 +434,23 @@ SELECT sum(twice) FROM orders, LATERAL (SELECT total + 1 AS more) a LEFT JOIN LA
 SELECT count(*) FROM regions r LEFT JOIN LATERAL (SELECT json_agg(total) FROM orders WHERE shop = r.id) x ON true;
 -- answer: 1 rows, 6a412d8e
 -- budget: 230
+
+-- without FROM
+SELECT sum((SELECT total + shop)) FROM orders;
+-- answer: 1 rows, 66470f30
+-- budget: 24000
+
+-- first row by the key, without an index
+SELECT id, (SELECT stars FROM reviews WHERE customer_id = c.id ORDER BY id LIMIT 1) FROM customers c;
+-- answer: 2000 rows, c2cb4448
+-- budget: 20000
+
+-- with effects, without an index
+SELECT count((SELECT random() FROM reviews WHERE customer_id = c.id LIMIT 1)) FROM customers c;
+-- answer: 1 rows, b6cb9a07
+-- budget: 20000
+
+-- LATERAL with two rows of each, without an index
+SELECT c.id, x.id FROM customers c, LATERAL (SELECT id FROM reviews WHERE customer_id = c.id ORDER BY stars, id LIMIT 2) x;
+-- answer: 1996 rows, a12b7d56
+-- budget: 20000

@@ -55,8 +55,6 @@ def asking_for(question: plan.Question, columns: Sequence[PlanColumn]) -> Asking
             return Asking(2, lambda rows: None if (row := _only(rows)) is None else row[0], _itself)
         case plan.OnlyRow():
             return Asking(2, _only, _itself)
-        case plan.AllRows(most):
-            return Asking(most, lambda rows: tuple(rows) or None, _itself)
         case plan.AnyRow():
             return Asking(1, bool, _itself)
         case plan.Membership():  # The result is a function of the operands, and the values never spill.

@@ -320,8 +320,6 @@ def _equalities(keys: physical.KeyPairs, text_of: Callable[[Expression], str]) -
 def _function_scan(node: physical.FunctionScan) -> str:
     if node.functions[0].name == plan.DOMAIN_ROWS:
         return "Domain Scan"
-    if node.functions[0].name == plan.LATERAL_ROWS:
-        return "Lateral Scan"
     match node.origin:
         case plan.FunctionRows(count=int(count)):
             return f"Values: {count} rows"

@@ -562,12 +562,6 @@ class Membership(Frozen):
     """For an `InitPlan`: a Python function that answers `x IN (SELECT ...)` for any `x`."""
 
 
-class AllRows(Frozen):
-    """For a LATERAL that has at most `most` rows: the tuple of these rows; NULL if there is none."""
-
-    most: int
-
-
 FIRST_DOMAIN: Final = 16
 """If a LIMIT may end the query, the first domain comes from so many outer rows."""
 
@@ -599,7 +593,7 @@ class ForDomain(Frozen):
         return max(1, min(outer_rows, self.values) / self.planned)
 
 
-Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch | Membership | AllRows | ForDomain
+Question: TypeAlias = OnlyValue | OnlyRow | AnyRow | AnyMatch | Membership | ForDomain
 """How the rows of a sub-query become one value."""
 
 
@@ -713,8 +707,6 @@ class Recursion(Frozen):
 
 RETURNED_ROWS: Final = "returned_rows"
 """The function in `FunctionRows` for the rows of a `CommonChange`."""
-LATERAL_ROWS: Final = "lateral_rows"
-"""The function in a `FunctionRows` that unpacks the value of an `AllRows`."""
 DOMAIN_ROWS: Final = "domain_rows"
 """The function in a `FunctionRows` that returns the domain of the `ForDomain` around it."""
 LAST_ROWS: Final = "last_rows"

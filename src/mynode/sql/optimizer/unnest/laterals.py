@@ -5,7 +5,7 @@
 | `t, LATERAL (SELECT price - tax AS net) x`    | `SELECT *, price - tax AS net FROM t`                |
 | `t, LATERAL (SELECT … WHERE u.k = t.k) x`     | `t JOIN u ON u.k = t.k`                              |
 | `t, unnest(t.ids) i JOIN u ON u.id = i`       | `(t CROSS JOIN unnest(t.ids) i) JOIN u ON u.id = i`  |
-| one with an aggregate or a small LIMIT        | an `Apply` whose value is the rows                   |
+| one with an aggregate or `LIMIT 1`            | an `Apply` whose value is the row                    |
 
 In the first three, the left rows themselves take the place of the domain. Any other LATERAL runs for each left row,
 so that its rows need not be held.
@@ -21,7 +21,6 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.functions.function import Failure, Function
-from mynode.sql.functions.series import returning
 from mynode.sql.optimizer.comparisons import equated_sides
 from mynode.sql.optimizer.rewriting import change_expressions, new_column, with_first_input
 from mynode.sql.optimizer.single_rows import has_one_row, is_unique
@@ -30,22 +29,18 @@ from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
-    Constant,
     Expression,
     IsNull,
     Not,
-    OuterValue,
     PlanColumn,
     as_inner,
     conjunction,
     is_built_in,
     only_if,
 )
-from mynode.sql.plan.parts import inputs, nodes, outer_columns
+from mynode.sql.plan.parts import nodes, outer_columns
 from mynode.values.types import RECORD
 
-_MOST_ROWS: Final = 100
-"""The highest LIMIT whose rows become one value."""
 _ROW: Final = "row of a sub-query"
 
 
@@ -117,36 +112,18 @@ def as_value(node: plan.Apply) -> plan.Project | None:
 
 
 def as_apply(node: plan.LookupJoin, change: Callable[[plan.Apply], plan.QueryNode]) -> plan.QueryNode | None:
-    """A LATERAL with few rows for each left row as an `Apply` after the `change`, and nodes that unpack its value."""
-    most = _most_rows(node.right)
-    if not (most and node.right.columns and _is_movable(node)) or any(map(plan.returns_last_rows, nodes(node.right))):
+    """A LATERAL with at most one row as an `Apply` after the `change`, and a projection that unpacks its value."""
+    if not (node.right.columns and is_unique(node.right) and _is_movable(node)):
+        return None
+    if any(map(plan.returns_last_rows, nodes(node.right))):
         return None
     packed = replace(new_column("(lateral)", RECORD, nullable=True), source="Lateral")
-    columns = node.columns[len(node.left.columns) :]
-    rows = change(plan.Apply(node.left, node.right, plan.OnlyRow() if most == 1 else plan.AllRows(most), packed))
-    if most > 1:
-        unpack = iter if columns[1:] else partial(map, itemgetter(0))
-        function = returning(plan.LATERAL_ROWS, (RECORD,), tuple((each.name, each.type) for each in columns), unpack)
-        unpacked = plan.FunctionRows((function,), ((OuterValue(packed),),), node.right.columns, count=most)
-        join = plan.LookupJoin(node.kind, rows, unpacked)
-        return _extended(join, node.left, list(map(ColumnValue, columns)), columns)
+    rows = change(plan.Apply(node.left, node.right, plan.OnlyRow(), packed))
     if node.kind is plan.JoinKind.INNER and not has_one_row(node.right):
         rows = plan.Filter(rows, Not(IsNull(ColumnValue(packed))))
+    columns = node.columns[len(node.left.columns) :]
     fields = [Call(_field(at, column), (ColumnValue(packed),)) for at, column in enumerate(columns)]
     return _extended(rows, node.left, fields, columns)
-
-
-def _most_rows(node: plan.QueryNode) -> int | None:
-    if not inputs(node) or isinstance(node, (plan.SetOperation, plan.Recursion)):
-        return None
-    if is_unique(node):
-        return 1
-    match node:
-        case plan.Limit(limit=Constant(int() as count)) if 0 < count <= _MOST_ROWS:
-            return count
-        case plan.Project() | plan.Filter() | plan.Sort() | plan.Apply():
-            return _most_rows(node.input)
-    return None
 
 
 def _field(at: int, column: PlanColumn) -> Function:
