@@ -5,9 +5,14 @@ from __future__ import annotations
 from dataclasses import Field, fields, make_dataclass
 from functools import cache
 from inspect import get_annotations
-from typing import dataclass_transform
+from typing import TYPE_CHECKING, dataclass_transform
 
 import msgspec
+
+if TYPE_CHECKING:  # Only for this one does mypy check the fields. The other is five times as fast for a `Frozen`.
+    from dataclasses import replace as replace
+else:
+    from copy import replace as replace
 
 
 @cache

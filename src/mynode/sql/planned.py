@@ -9,6 +9,7 @@ from functools import cache, partial
 from typing import Final, get_args
 
 from mynode.base.frozen import Frozen
+from mynode.base.once import once
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnError
 from mynode.mvcc.locks import ACCESS_SHARE, ROW_EXCLUSIVE, Locks, Modes
@@ -239,9 +240,9 @@ def plan_statement(
         needs_literals,
         needs,
         execute,
-        export=cache(partial(builder.export, node)),
-        insert_all=cache(lambda: None if calls else builder.insert_all(node)),
-        copy_all=cache(partial(_copy_all, builder, node, with_routines)),
+        export=once(partial(builder.export, node)),
+        insert_all=once(lambda: None if calls else builder.insert_all(node)),
+        copy_all=once(partial(_copy_all, builder, node, with_routines)),
         copies_at_end=uses_routines or copied.has_subqueries(node),
         uses_routines=uses_routines,
         is_pure=isinstance(bound, plan.Select)

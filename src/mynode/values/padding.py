@@ -68,7 +68,8 @@ def for_parts(type_: SqlType, of_single: Callable[[SqlType], Convert | None]) ->
 
 def has_chars(type_: SqlType) -> bool:
     """Whether the type is or contains a CHAR(n) or a `bpchar`."""
-    return any(part.base is BPCHAR for part in type_.parts())
+    single = type_.element or type_
+    return single.base is BPCHAR or (bool(single.fields) and any(has_chars(entry) for _, entry in single.fields))
 
 
 def padder(single: SqlType) -> Convert | None:

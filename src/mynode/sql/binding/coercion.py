@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from contextvars import ContextVar
-from dataclasses import replace
 from itertools import groupby
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, SqlError
 from mynode.sql.binding.names import current_catalog

@@ -48,6 +48,8 @@ Signature: TypeAlias = tuple[ValueTypes, tuple[str | None, ...]]
 Variables: TypeAlias = Callable[[ast.ColumnReference, bool], Expression | None]
 """Finds the variable of a routine that a name refers to. It is told whether the name also fits a column."""
 
+_REGISTERED: Final = frozenset(REGISTERED)
+
 
 class ParameterTypes:
     """The types of a statement's parameters, while it is being bound.
@@ -116,7 +118,9 @@ class ParameterTypes:
 
 def _as_sent(type_: SqlType) -> SqlType:
     """A client sends a `regclass` or the like as a text, which is looked up when the statement runs."""
-    return TEXT if type_ in REGISTERED else TEXT_ARRAY if type_.element in REGISTERED else type_
+    if (type_.element or type_) not in _REGISTERED:
+        return type_
+    return TEXT if type_.element is None else TEXT_ARRAY
 
 
 def type_names(types: Iterable[SqlType]) -> tuple[str, ...]:

@@ -63,7 +63,7 @@ class ColumnIds:
 
     def of_table(self, table: Table, alias: str) -> tuple[PlanColumn, ...]:
         """A new column for each column of the table, in the same order."""
-        is_stored = table.id != NO_ID and table.query is None
+        oid = table.oid if table.id != NO_ID and table.query is None else None
         return tuple(
             self.column(
                 column.name,
@@ -71,7 +71,7 @@ class ColumnIds:
                 nullable=not column.not_null,
                 source=alias,
                 declared=whole_of(column.type, column.domain),
-                origin=(table.oid, number) if is_stored else NO_ORIGIN,
+                origin=NO_ORIGIN if oid is None else (oid, number),
             )
             for number, column in enumerate(table.columns, 1)
         )

@@ -20,6 +20,7 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.whole_types import declared, whole_type
 from mynode.sql.functions.own_comparisons import rows_quantified_by
 from mynode.sql.plan import expression_text
+from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import (
     Call,
     Coalesce,
@@ -32,7 +33,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
     outer_columns_of,
 )
-from mynode.sql.plan.parts import calls_volatile, outer_columns
+from mynode.sql.plan.parts import outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, RECORD, SqlType
 
@@ -117,7 +118,7 @@ class SubqueryResults:
             notes.add_twin(node, next(known[0] for known in self._known if isinstance(known, tuple) and known == key))
         if found is None:
             found = create()
-            if not any(calls_volatile(each.subquery) for each in self._pending):
+            if not any(plan_is_volatile(each.subquery) for each in self._pending):
                 self._known[key] = found
         return found
 

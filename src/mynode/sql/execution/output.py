@@ -32,6 +32,8 @@ from mynode.values.types import BYTEA, JSON, JSONB, NUMERIC, TEXTS, Row, SqlType
 _size_of: Final = methodcaller("__sizeof__")
 _SELECTED: Final = Completion("SELECT 0", 0), Completion("SELECT 1", 1)
 
+_LONG_TYPES: Final = frozenset((*TEXTS, BYTEA, NUMERIC, JSON, JSONB))
+
 
 def long_ordinals(columns: Sequence[PlanColumn]) -> list[int]:
     """The ordinals of the columns whose values can be long."""
@@ -39,7 +41,7 @@ def long_ordinals(columns: Sequence[PlanColumn]) -> list[int]:
 
 
 def _can_be_long(type_: SqlType) -> bool:
-    return type_ in (*TEXTS, BYTEA, NUMERIC, JSON, JSONB) or type_.element is not None or bool(type_.fields)
+    return type_ in _LONG_TYPES or type_.element is not None or bool(type_.fields)
 
 
 def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:

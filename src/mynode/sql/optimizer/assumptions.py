@@ -11,9 +11,7 @@ condition such as `doc ? 'error'`. It can change at any time, so it only decides
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Final
-
-from msgspec.structs import replace
+from typing import Any, Final
 
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix
@@ -28,8 +26,9 @@ from mynode.relation.statistics.records import (
     summary_record,
 )
 from mynode.sql import plan
-from mynode.sql.optimizer.rewriting import Rule
+from mynode.sql.optimizer.rewriting import from_bottom
 from mynode.sql.plan.knowledge import Knowledge
+from mynode.sql.plan.parts import nodes
 
 _FEWEST_ROWS: Final = 10
 """Smaller tables count as this many rows, because they may grow while the plan is in use."""
@@ -64,15 +63,14 @@ def knowledge_of(tables: Iterable[Table], source: Source, *, counts_rows: bool) 
     return knowledge
 
 
-def note_knowledge(knowledge: Knowledge) -> Rule:
-    """The rule that writes into each scan what is known about its table."""
+def with_knowledge(top: plan.QueryNode, knowledge: Knowledge) -> plan.QueryNode:
+    """The query in which each scan has what is known about its table."""
 
-    def rule(node: plan.QueryNode) -> plan.QueryNode:
-        if not isinstance(node, plan.Scan):
-            return node
-        return replace(node, table_rows=knowledge.rows.get(node.table.id, plan.UNKNOWN_ROWS), knowledge=knowledge)
+    def informed(scan: Any) -> plan.QueryNode:
+        rows = knowledge.rows.get(scan.table.id, plan.UNKNOWN_ROWS)
+        return plan.Scan(scan.table, scan.table_columns, scan.key, scan.is_locked, scan.computed, rows, knowledge)
 
-    return rule
+    return from_bottom(list(nodes(top)), informed, (plan.Scan,))
 
 
 class Assumptions:

@@ -212,7 +212,9 @@ def _share_of_search(scan: plan.PathScan, search: plan.IndexSearch) -> float:
         return _SEARCHED
     if scan.table.partitioning is not None or not are_known_at_start(search.values):
         return _SEARCHED
-    knowledge.asked[test := inverted.search_test(scan.table, search, rows, _FEW_ENTRIES / rows, is_work=True)] = None
+    knowledge.asked[test := inverted.search_test(scan.table, search, rows, _FEW_ENTRIES / rows, is_work=True)] = (
+        _SEARCHED
+    )
     return knowledge.assumed.get(test, _SEARCHED)
 
 

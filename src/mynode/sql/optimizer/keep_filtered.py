@@ -20,16 +20,19 @@ again.
 from __future__ import annotations
 
 from mynode.sql import plan
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.unnest.pull_up import pulled_up
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import as_outer, conjunction, is_volatile, outer_columns_of
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.parts import outer_columns
 
 
+@rule(plan.Filter)
 def keep_filtered(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or isinstance(node.input, plan.ValueRows):
         return node
     outer = outer_columns_of([node.condition])
-    if not outer or is_volatile(node.condition) or outer_columns(node.input) or is_volatile_plan(node.input):
+    if not outer or is_volatile(node.condition) or outer_columns(node.input) or computes_volatile(node.input):
         return node
     if (pulled := pulled_up(node, outer)) is None or (condition := conjunction(pulled.conditions)) is None:
         return node

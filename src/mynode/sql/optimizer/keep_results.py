@@ -15,18 +15,21 @@ be called again.
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import change_inputs, materialized
-from mynode.sql.plan.parts import is_volatile_plan, outer_columns
+from mynode.sql.plan.effects import computes_volatile
+from mynode.sql.plan.parts import outer_columns
 
 _FEW_ROWS: Final = 1_000
 """More rows are filtered again, because kept rows cannot stay vectors."""
 
 
+@rule(plan.Apply, plan.LookupJoin, plan.Recursion)
 def keep_results(node: plan.QueryNode) -> plan.QueryNode:
     match node:
         case plan.Apply() if outer_columns(node.subquery):
@@ -53,9 +56,9 @@ def _kept(node: plan.QueryNode) -> plan.QueryNode:
         case plan.HashJoin() if not outer_columns(node.right) and outer_columns(node):
             return replace(node, left=_kept(node.left))
         case plan.Aggregation() | plan.Distinct() | plan.FirstOfEach() | plan.Limit():
-            if not outer_columns(node) and not is_volatile_plan(node):
+            if not outer_columns(node) and not computes_volatile(node):
                 return materialized(node, estimated_rows(node))
         case plan.Filter(input=plan.PathScan(path=None, is_locked=False, key=None)) if not outer_columns(node):
-            if estimated_rows(node) <= _FEW_ROWS and not is_volatile_plan(node):
+            if estimated_rows(node) <= _FEW_ROWS and not computes_volatile(node):
                 return materialized(node, estimated_rows(node))
     return change_inputs(node, _kept)

@@ -3,14 +3,12 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
+from collections.abc import Callable, Container, Iterable, Sequence
 from itertools import count
 from operator import is_
-from typing import Final, TypeAlias, assert_never
+from typing import Any, Final, TypeAlias
 
-from msgspec import structs
-
+from mynode.base.frozen import replace
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.plan.expressions import (
@@ -21,12 +19,11 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     children,
     is_nullable,
-    is_volatile,
     substitute,
     walk,
     with_children,
 )
-from mynode.sql.plan.parts import inputs, nodes
+from mynode.sql.plan.parts import INPUT_FIELDS, expressions, inputs, nodes
 from mynode.values.types import TEXT, SqlType
 
 Rule: TypeAlias = Callable[[plan.QueryNode], plan.QueryNode]
@@ -99,17 +96,6 @@ def _values(node: plan.QueryNode) -> Iterable[tuple[PlanColumn, Expression]]:
     if isinstance(node, plan.Aggregation):
         return zip(node.columns, node.keys, strict=False)
     return zip(node.columns, node.values, strict=True) if isinstance(node, plan.Project) else ()
-
-
-def merged_projections(outer: plan.Project) -> plan.Project | None:
-    """One projection instead of two, if the outer one only picks columns."""
-    inner = outer.input
-    if not isinstance(inner, plan.Project) or any(map(is_volatile, inner.values)):
-        return None
-    values: dict[Expression, Expression] = dict(zip(map(ColumnValue, inner.columns), inner.values, strict=True))
-    if not all(each in values for each in outer.values):
-        return None
-    return plan.Project(inner.input, tuple(values[each] for each in outer.values), outer.columns)
 
 
 def rewrite_plan(node: plan.Plan, rule: Rule) -> plan.Plan:
@@ -193,53 +179,38 @@ def _change_per_row(per_row: plan.PerRow, change: Rule) -> plan.PerRow:
 
 def rewrite_query(node: plan.QueryNode, *rules: Rule) -> plan.QueryNode:
     """The query with one rule after another applied to every node, from the bottom up."""
+    for rule in rules:
+        node = from_bottom(list(nodes(node)), rule, INPUT_FIELDS)
+    return node
+
+
+def from_bottom(downwards: Sequence[plan.QueryNode], rule: Rule, kinds: Container[type]) -> plan.QueryNode:
+    """Applies the rule to those of a query's `nodes` that have one of these types. Returns the new top node.
+
+    It uses no recursion, because a chain of joins can be hundreds deep.
+    """
     changed: dict[int, plan.QueryNode] = {}
-    upwards: list[plan.QueryNode] = []  # without recursion: a chain of joins can be hundreds deep
 
     def newest(old: plan.QueryNode) -> plan.QueryNode:
         return changed.get(id(old), old)
 
-    for rule in rules:
-        if changed or not upwards:
-            node = newest(node)
-            upwards = list(nodes(node))[::-1]
-            changed.clear()
-        for old in upwards:
+    for old in reversed(downwards):
+        new = change_inputs(old, newest) if changed else old
+        if type(new) in kinds:
             pause_if_due()
-            new = rule(change_inputs(old, newest) if changed else old)
-            if new is not old:
-                changed[id(old)] = new
-    return newest(node)
+            new = rule(new)
+        if new is not old:
+            changed[id(old)] = new
+    return newest(downwards[0])
 
 
 def change_inputs(node: plan.QueryNode, change: Rule) -> plan.QueryNode:
     """The node with `change` applied to each of its inputs."""
     pause_if_due()
-    match node:
-        case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.TiedLimit() | plan.Aggregation():
-            changed = change(node.input)
-            return node if changed is node.input else structs.replace(node, input=changed)  # the quicker `replace`
-        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
-            return node
-        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion() | plan.Adaptive():
-            left, right = change(node.left), change(node.right)
-            return node if left is node.left and right is node.right else replace(node, left=left, right=right)
-        case plan.Apply():
-            changed, subquery = change(node.input), change(node.subquery)
-            is_same = changed is node.input and subquery is node.subquery
-            return node if is_same else replace(node, input=changed, subquery=subquery)
-        case plan.InitPlan():
-            changed, result = change(node.input), change(node.result)
-            is_same = changed is node.input and result is node.result
-            return node if is_same else replace(node, input=changed, result=result)
-        case plan.With():
-            changed, query = change(node.input), change(node.query)
-            is_same = changed is node.input and query is node.query
-            return node if is_same else replace(node, input=changed, query=query)
-        case plan.Windowed() | plan.Distinct() | plan.Barrier() | plan.FirstOfEach():
-            changed = change(node.input)
-            return node if changed is node.input else replace(node, input=changed)
-    assert_never(node)
+    new: dict[str, Any] = {
+        name: each for name in INPUT_FIELDS[type(node)] if (each := change(old := getattr(node, name))) is not old
+    }
+    return replace(node, **new) if new else node
 
 
 def with_first_input(node: plan.QueryNode, new: plan.QueryNode) -> plan.QueryNode:
@@ -259,15 +230,21 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
 
     It takes logical nodes: the keys of a `plan.PathScan` or a `plan.HashJoin` stay as they are.
     """
+    new = _with_changed_expressions(node, change)
+    return node if new is node or all(map(is_, expressions(new), expressions(node))) else new
+
+
+def _with_changed_expressions(node: plan.QueryNode, change: Callable[[Expression], Expression]) -> plan.QueryNode:
     match node:
+        case plan.Project():
+            return replace(node, values=tuple(map(change, node.values)))
+        case plan.Filter():
+            return replace(node, condition=change(node.condition))
+        case plan.Join():
+            condition = node.condition and change(node.condition)
+            return node if condition is node.condition else replace(node, condition=condition)
         case plan.ValueRows():
             return replace(node, rows=tuple(tuple(map(change, row)) for row in node.rows))
-        case plan.Filter():
-            condition = change(node.condition)
-            return node if condition is node.condition else replace(node, condition=condition)
-        case plan.Project():
-            values = tuple(map(change, node.values))
-            return node if all(map(is_, values, node.values)) else replace(node, values=values)
         case plan.Sort():
             return replace(node, keys=tuple(replace(key, value=change(key.value)) for key in node.keys))
         case plan.Limit():
@@ -288,19 +265,11 @@ def change_expressions(node: plan.QueryNode, change: Callable[[Expression], Expr
             return replace(node, arguments=tuple(tuple(map(change, each)) for each in node.arguments))
         case plan.CatalogRows(key=(column, value)):
             return replace(node, key=(column, change(value)))
-        case plan.Join():
-            return replace(node, condition=node.condition and change(node.condition))
         case plan.Apply():
             return replace(
                 node, question=_changed_question(node.question, change), guard=node.guard and change(node.guard)
             )
-        case plan.CatalogRows() | plan.Scan() | plan.Distinct() | plan.LookupJoin() | plan.InitPlan():
-            return node
-        case plan.SetOperation() | plan.Recursion() | plan.Barrier() | plan.With() | plan.WithScan():
-            return node
-        case plan.Adaptive():
-            return node
-    assert_never(node)
+    return node
 
 
 def _changed_question(question: plan.Question, change: Callable[[Expression], Expression]) -> plan.Question:
@@ -315,5 +284,10 @@ def _changed_question(question: plan.Question, change: Callable[[Expression], Ex
 def _calls[Call: (AggregateCall, WindowCall)](
     calls: tuple[Call, ...], change: Callable[[Expression], Expression]
 ) -> tuple[Call, ...]:
-    changed = [with_children(call, list(map(change, children(call)))) for call in calls]
+    changed = [_with_changed_parts(call, change) for call in calls]
     return tuple(new for new, old in zip(changed, calls, strict=True) if isinstance(new, type(old)))
+
+
+def _with_changed_parts(value: Expression, change: Callable[[Expression], Expression]) -> Expression:
+    new = list(map(change, old := children(value)))
+    return value if all(map(is_, new, old)) else with_children(value, new)

@@ -72,11 +72,11 @@ class KnownColumn(Frozen):
         if len(constants) == len(values):
             return test.share(constants)
         is_equality = operators[0] == "="
+        guess = min(1.0, len(values) * self.statistics.average_share) if is_equality else RANGE ** min(2, len(values))
         if (self.statistics.is_skewed or not is_equality) and are_known_at_start(values):
-            knowledge.asked[test] = None
-            if test in knowledge.assumed:
-                return knowledge.assumed[test]
-        return min(1.0, len(values) * self.statistics.average_share) if is_equality else RANGE ** min(2, len(values))
+            knowledge.asked[test] = guess
+            return knowledge.assumed.get(test, guess)
+        return guess
 
 
 def are_known_at_start(values: Sequence[Expression]) -> bool:

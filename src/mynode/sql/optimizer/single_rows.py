@@ -12,8 +12,9 @@ from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import comparisons, equated_sides
 from mynode.sql.optimizer.estimate import finds_single_rows
 from mynode.sql.optimizer.paths.usable_paths import keys_of
+from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, conjuncts, is_volatile
-from mynode.sql.plan.parts import calls_volatile, expressions
+from mynode.sql.plan.parts import expressions
 
 
 def is_one_to_one(join: plan.Join | plan.LookupJoin) -> bool:
@@ -21,7 +22,7 @@ def is_one_to_one(join: plan.Join | plan.LookupJoin) -> bool:
     is_total = isinstance(join, plan.LookupJoin) and join.kind is plan.JoinKind.INNER and has_one_row(join.right)
     if not (is_total or (join.kind is plan.JoinKind.LEFT and adds_no_rows(join))):
         return False
-    return not calls_volatile(join.right) and not any(map(is_volatile, expressions(join)))
+    return not plan_is_volatile(join.right) and not any(map(is_volatile, expressions(join)))
 
 
 def adds_no_rows(join: plan.Join | plan.LookupJoin) -> bool:

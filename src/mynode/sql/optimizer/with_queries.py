@@ -11,9 +11,9 @@ A correlated query stays where it is, and gets a `With.run`.
 from __future__ import annotations
 
 from collections import defaultdict
-from dataclasses import replace
 from graphlib import TopologicalSorter
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.rewriting import Rule, change_inputs, new_column, replaced, rewrite_query

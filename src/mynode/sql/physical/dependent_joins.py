@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from mynode.sql import plan
 from mynode.sql.physical import nodes as physical
-from mynode.sql.plan.effects import plan_is_volatile
+from mynode.sql.plan.effects import computes_volatile, has_volatile_source, plan_is_volatile
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, is_volatile
-from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns, volatile_sources
+from mynode.sql.plan.parts import expressions, nodes, outer_columns
 
 
 def lowered_apply(
@@ -43,6 +43,6 @@ def _calls_only_once(node: plan.Apply) -> bool:
         source = source.input
     # RETURNING has only outer columns.
     has_new_row = not source.columns or not outer_columns(node.subquery).isdisjoint(node.input.columns)
-    if has_new_row and not all(each.runs_once for each in volatile_sources(node.subquery)):
+    if has_new_row and not all(each.runs_once for each in filter(has_volatile_source, nodes(node.subquery))):
         return False
-    return not is_volatile_plan(node.subquery)
+    return not computes_volatile(node.subquery)

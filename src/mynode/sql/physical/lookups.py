@@ -16,8 +16,8 @@ from mynode.sql.optimizer.paths.costs import can_batch
 from mynode.sql.physical.demands import FEW_IN_LEAF
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.nodes import BatchedLookups, Compute, RowNode, Scan
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import Call, ColumnValue, Expression, as_inner, outer_columns_of
-from mynode.sql.plan.parts import is_volatile_plan
 
 _MOST_PARTNERS: Final = 64
 
@@ -82,7 +82,7 @@ def batched_lookups(join: plan.LookupJoin, right: RowNode, *, is_read_whole: boo
     """For a join with this lowered right side. Only if it `is_read_whole` may it read ahead in rows that it locks."""
     lookup = lookup_of(join, with_keys=is_read_whole, in_order=True)
     scan = right.input if isinstance(right, Compute) else right
-    if lookup is None or not isinstance(scan, Scan) or right.columns != scan.columns or is_volatile_plan(join.right):
+    if lookup is None or not isinstance(scan, Scan) or right.columns != scan.columns or computes_volatile(join.right):
         return None
     logical, path = lookup.scan, lookup.path
     is_unique = path.is_unique and len(lookup.keys) == len(path.columns)

@@ -11,12 +11,13 @@ It makes two passes, without recursion, because a chain of joins can be hundreds
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import cache, partial
+from functools import partial
 from typing import Final, assert_never
 
 from msgspec.structs import replace
 
 from mynode.base.invariant import unreachable
+from mynode.base.once import once
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.paths.costs import left_goes_first
@@ -29,6 +30,7 @@ from mynode.sql.physical.lookups import batched_lookups
 from mynode.sql.physical.lower_vectors import by_identity, hash_instead, lowered_part, sorted_grouping
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.scans import first_batch, is_single_row, lowered_scan, prefilter
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -40,7 +42,6 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import (
     expressions,
-    is_volatile_plan,
     locks_for_each_row,
     looked_up,
     outer_columns,
@@ -139,7 +140,7 @@ class Lowering:
             case plan.ValueRows() if node is self.copied:
                 return physical.CopiedRows(node, node.rows[0], one_by_one=self.is_interleaved)
             case plan.ValueRows():
-                return physical.Values(node, node.rows, one_by_one=self.is_interleaved and is_volatile_plan(node))
+                return physical.Values(node, node.rows, one_by_one=self.is_interleaved and computes_volatile(node))
             case plan.Sort():
                 return physical.Sort(node, below[0], node.keys, node.first, node.has_ties)
             case plan.Limit():
@@ -170,7 +171,7 @@ class Lowering:
             case plan.Recursion():
                 return physical.Recursion(node, below[0], below[1], node.last, node.distinct)
             case plan.Adaptive():
-                fallback = cache(partial(self.query, node.right, demand))
+                fallback = once(partial(self.query, node.right, demand))
                 return physical.Adaptive(node, below[0], fallback, self._budgets.pop(id(node), node.budget))
             case plan.Apply():
                 return lowered_apply(node, *below, is_read_whole=demand.is_whole and not self.is_interleaved)
@@ -215,16 +216,16 @@ class Lowering:
 
     def _aggregate(self, node: plan.Aggregation, source: RowNode) -> RowNode:
         may_sort = not self.uses_routines and vector_forms.sorts_groups(node)
-        may_sort = may_sort and not outer_columns(node) and not is_volatile_plan(node)
-        spills_to = (vector_forms.LARGE_ROWS, cache(partial(sorted_grouping, node))) if may_sort else None
+        may_sort = may_sort and not outer_columns(node) and not computes_volatile(node)
+        spills_to = (vector_forms.LARGE_ROWS, once(partial(sorted_grouping, node))) if may_sort else None
         grouping = physical.Grouping(node.keys, node.aggregates, node.columns)
         return physical.Aggregate(node, source, grouping, node.more_keys, spills_to)
 
     def _nested_loop(self, node: plan.LookupJoin, demand: Demand, left: RowNode, right: RowNode) -> RowNode:
         if not demand.is_whole and locks_for_each_row(node):  # It would take locks for rows beyond a LIMIT.
             left = physical.OneByOne(node.left, left)
-        batched = cache(partial(batched_lookups, node, right, is_read_whole=demand.is_whole))
-        hashed = cache(partial(hash_instead, node))
+        batched = once(partial(batched_lookups, node, right, is_read_whole=demand.is_whole))
+        hashed = once(partial(hash_instead, node))
         return physical.NestedLoop(
             node,
             left,
@@ -268,4 +269,4 @@ def _keeps_table(node: plan.HashJoin) -> bool:
     """Whether a join runs for each outer row, but always with the same rows and keys on its right side."""
     if node.kind is plan.JoinKind.FULL or not outer_columns(node) or outer_columns_of(key for _, key in node.keys):
         return False
-    return not outer_columns(node.right) and not is_volatile_plan(node.right)
+    return not outer_columns(node.right) and not computes_volatile(node.right)

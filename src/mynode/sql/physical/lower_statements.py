@@ -24,8 +24,9 @@ from mynode.sql.physical.statements import (
     WithChanges,
     Writing,
 )
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import is_volatile_plan, only_inserts, outer_columns
+from mynode.sql.plan.parts import only_inserts, outer_columns
 
 
 class StatementLowering(Lowering):
@@ -107,7 +108,7 @@ class StatementLowering(Lowering):
         if node.returning is None or self._among_changes:
             return False
         values = node.returning.values
-        return any(map(is_volatile, values.values)) if values.query is None else is_volatile_plan(values.query)
+        return any(map(is_volatile, values.values)) if values.query is None else computes_volatile(values.query)
 
     def _one_by_one(self, node: plan.QueryNode, demand: Demand) -> RowNode:
         """The rows of the node, each computed just before its turn."""

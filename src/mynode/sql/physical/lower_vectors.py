@@ -21,6 +21,7 @@ from mynode.sql.physical.nodes import RowNode, VectorNode
 from mynode.sql.physical.scans import lowered_scan
 from mynode.sql.physical.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.physical.vector_forms import fetches_many, has_small_state, has_vector_form, sorts_groups
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import (
     AggregateCall,
     ColumnValue,
@@ -30,7 +31,7 @@ from mynode.sql.plan.expressions import (
     columns_of,
     conjunction,
 )
-from mynode.sql.plan.parts import expressions, is_volatile_plan, outer_columns, table_scans
+from mynode.sql.plan.parts import expressions, outer_columns, table_scans
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import is_comparable
 
@@ -179,7 +180,7 @@ def _needed(matching: physical.Matching) -> set[PlanColumn]:
 def hash_instead(join: plan.LookupJoin) -> physical.HashInstead | None:
     """For a nested loop on rows: the hash join that it can become, if there is one."""
     lookup = lookup_of(join)
-    if lookup is None or outer_columns(join.right).difference(join.left.columns) or is_volatile_plan(join):
+    if lookup is None or outer_columns(join.right).difference(join.left.columns) or computes_volatile(join):
         return None
     return _hash_join(join, lookup, _used(join))
 

@@ -24,12 +24,13 @@ from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.normalize.barriers import computes_keys
+from mynode.sql.optimizer.guards_first import computes_keys
 from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.lookups import lookup_of
+from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
-from mynode.sql.plan.parts import expressions, inputs, is_repeated, is_volatile_plan, looked_up, nodes
+from mynode.sql.plan.parts import expressions, inputs, is_repeated, looked_up, nodes
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import NUMERIC, has_rows
 
@@ -66,7 +67,7 @@ def begins_part(node: plan.QueryNode, *, is_read_whole: bool) -> bool:
     if not (sources := list(filter(_is_large_source, part)) or _fetching(node) or list(_paired(part))):
         return False
     has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, sources))
-    return has_work and (not is_repeated(node) or _aggregates_table(node)) and not is_volatile_plan(node)
+    return has_work and (not is_repeated(node) or _aggregates_table(node)) and not computes_volatile(node)
 
 
 def _is_large_source(node: plan.QueryNode) -> bool:

@@ -18,7 +18,7 @@ from __future__ import annotations
 from enum import IntEnum
 from typing import Final, TypeGuard
 
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Aggregate, Failure
@@ -28,6 +28,7 @@ from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
     Constant,
+    Contains,
     Expression,
     OuterValue,
     WindowCall,
@@ -35,7 +36,7 @@ from mynode.sql.plan.expressions import (
     is_steady,
 )
 from mynode.sql.plan.expressions import is_volatile as is_volatile
-from mynode.sql.plan.parts import calls_volatile, expressions, nodes
+from mynode.sql.plan.parts import expressions, nodes
 from mynode.values.types import INTEGERS, NUMERIC, TEXT
 
 _BACKSLASH: Final = Constant("\\", TEXT)
@@ -128,7 +129,26 @@ def _risk_of_call(call: Call) -> _Risk:
 
 def plan_is_volatile(query: plan.QueryNode) -> bool:
     """Whether the plan may have effects, so that it must be neither shared, repeated nor dropped."""
-    return calls_volatile(query)
+    return any(map(_node_is_volatile, nodes(query)))
+
+
+def computes_volatile(query: plan.QueryNode) -> bool:
+    """Like `plan_is_volatile`, without functions in FROM. As in PostgreSQL, the plan decides how often these run."""
+    return any(map(_has_volatile_value, nodes(query)))
+
+
+def has_volatile_source(node: plan.QueryNode) -> TypeGuard[plan.FunctionRows]:
+    """Whether the node gets its rows from a volatile function."""
+    return isinstance(node, plan.FunctionRows) and any(function.volatile for function in node.functions)
+
+
+def _node_is_volatile(node: plan.QueryNode) -> bool:
+    return _has_volatile_value(node) or has_volatile_source(node)
+
+
+def _has_volatile_value(node: plan.QueryNode) -> bool:
+    pause_if_due()
+    return bool([value for value in expressions(node) if value.contains & Contains.VOLATILE_CALL])
 
 
 def plan_can_fail_for_some_rows(query: plan.QueryNode) -> bool:

@@ -19,7 +19,7 @@ from dataclasses import dataclass, field, replace
 from operator import is_
 from typing import Any, ClassVar, Final, TypeAlias, assert_never
 
-from msgspec.structs import force_setattr
+from msgspec import structs
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
@@ -31,8 +31,7 @@ from mynode.values.compare import exact
 from mynode.values.types import BOOLEAN, SqlType, Value
 
 
-@dataclass(frozen=True, slots=True)
-class PlanColumn:
+class PlanColumn(Frozen):
     """A column of the rows in a plan. Its `id` is unique in the plan, so nodes can be moved and joined freely.
 
     Attributes:
@@ -45,19 +44,26 @@ class PlanColumn:
     """
 
     id: int
-    name: str = field(compare=False)
-    type: SqlType = field(compare=False)
-    nullable: bool = field(compare=False)
-    source: str | None = field(compare=False, default=None)
-    is_conditional: bool = field(compare=False, default=False)
-    declared: SqlType | None = field(compare=False, default=None)
-    origin: Origin = field(compare=False, default=NO_ORIGIN)
+    name: str
+    type: SqlType
+    nullable: bool
+    source: str | None = None
+    is_conditional: bool = False
+    declared: SqlType | None = None
+    origin: Origin = NO_ORIGIN
+
+    def __eq__(self, other: object) -> bool:
+        return type(other) is PlanColumn and self.id == other.id
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return self.id
 
     def called(self, name: str, source: str | None) -> PlanColumn:
-        """The same column with other names. Each `SELECT *` passes here, and `replace` takes three times as long."""
-        return PlanColumn(
-            self.id, name, self.type, self.nullable, source, self.is_conditional, self.declared, self.origin
-        )
+        """The same column with other names."""
+        return structs.replace(self, name=name, source=source)
 
     @property
     def declared_type(self) -> SqlType:
@@ -105,7 +111,7 @@ class _Composite(Frozen, kw_only=True):
     _OWN: ClassVar[int] = 0
 
     def __post_init__(self: Any) -> None:
-        force_setattr(self, "contains", _contents(self, self._OWN))
+        structs.force_setattr(self, "contains", _contents(self, self._OWN))
 
 
 class _Leaf(Frozen):
@@ -192,7 +198,7 @@ class Call(_Composite):
             own |= Contains.QUERY if function.is_query else Contains.ROUTINE
         for argument in self.arguments:
             own |= argument.contains
-        force_setattr(self, "contains", own)
+        structs.force_setattr(self, "contains", own)
 
     @property
     def type(self) -> SqlType:

@@ -91,7 +91,7 @@ class Knowledge:
     Attributes:
         entries: about how many entries each partial index has, by its id. Deleted ones count, too.
         assumed: the shares to assume for tests whose values are known only at run time.
-        asked: the tests of that kind whose share an estimate has needed.
+        asked: the tests of that kind whose share an estimate has needed, each with the share that it guessed.
         is_used: whether any estimate was made.
         computed: a cache for shares that take long to compute.
         leaves: counts the partitions that hold the rows of a table; 1 for an ordinary table.
@@ -104,7 +104,7 @@ class Knowledge:
         self.statistics = statistics
         self.entries: Mapping[int | None, float] = {}
         self.assumed: Mapping[Test, float] = {}
-        self.asked: dict[Test, None] = {}
+        self.asked: dict[Test, float] = {}
         self.is_used = False
         self.computed: dict[object, float | None] = {}
         self.leaves: Callable[[Table], int] = lambda _: 1

@@ -2,74 +2,75 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
-from typing import Final, assert_never
+from collections.abc import Iterable, Iterator, Mapping, Sequence
+from typing import Final, get_args
 
-from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.row_versions import ADDRESS
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
+    Contains,
     Expression,
-    OuterValue,
     PlanColumn,
     columns_in,
     columns_of,
     conjunction,
     conjuncts,
-    is_volatile,
     outer_columns_of,
-    walk,
+    parts_with,
 )
 
 WHOLE_DOMAIN: Final = "all outer values"
 """The name of the column `rows` of a `plan.ForDomain` that `is_whole`."""
 
 
+INPUT_FIELDS: Final[Mapping[type, tuple[str, ...]]] = {
+    kind: tuple(
+        name for name in ("input", "left", "right", "subquery", "result", "query") if name in kind.__match_args__
+    )
+    for kind in (*get_args(plan.QueryNode), plan.PathScan, plan.HashJoin)
+}
+"""For each type of node, the names of its inputs. Walks are the most frequent work of planning, so they use a table."""
+
+
 def inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
     """The nodes directly below, including the sub-query of an `Apply`."""
-    match node:
-        case plan.Project() | plan.Filter() | plan.Sort() | plan.Limit() | plan.Aggregation():  # the most frequent
-            return (node.input,)
-        case plan.Scan() | plan.ValueRows() | plan.CatalogRows() | plan.FunctionRows() | plan.WithScan():
-            return ()
-        case plan.Join() | plan.LookupJoin() | plan.SetOperation() | plan.Recursion() | plan.Adaptive():
-            return node.left, node.right
-        case plan.Apply():
-            return node.input, node.subquery
-        case plan.InitPlan():
-            return node.input, node.result
-        case plan.With():
-            return node.input, node.query
-        case plan.Windowed() | plan.Distinct() | plan.Barrier() | plan.FirstOfEach() | plan.TiedLimit():
-            return (node.input,)
-    assert_never(node)
+    return tuple([getattr(node, name) for name in INPUT_FIELDS[type(node)]])
 
 
-def expressions(node: plan.QueryNode) -> Iterator[Expression]:
+def expressions(node: plan.QueryNode) -> Iterable[Expression]:
     """The expressions of the node itself, without those of its inputs."""
+    if isinstance(node, plan.Project):
+        return node.values
+    if isinstance(node, plan.Filter):
+        return (node.condition,)
+    return () if type(node) is plan.Scan else _rarer_expressions(node)
+
+
+def _rarer_expressions(node: plan.QueryNode) -> Iterator[Expression]:
     match node:
-        case plan.ValueRows(rows):
-            for row in rows:
-                yield from row
         case plan.PathScan(access=access, search=search):
             yield from _expressions_of_access(access)
             yield from () if search is None else search.values
-        case plan.CatalogRows(key=(_, value)):
-            yield value
-        case plan.FunctionRows(arguments=arguments):
-            for each in arguments:
-                yield from each
-        case plan.Filter(condition=condition):
-            yield condition
-        case plan.Project(values=values):
-            yield from values
         case plan.Sort(keys=keys, first=first):
             yield from (key.value for key in keys)
             yield from (part for part in first or () if part is not None)
         case plan.Limit(limit=limit, offset=offset):
             yield from (part for part in (limit, offset) if part is not None)
+        case plan.Join(condition=condition):
+            if isinstance(node, plan.HashJoin):
+                yield from (part for pair in node.keys for part in pair)
+            if condition is not None:
+                yield condition
+        case plan.ValueRows(rows):
+            for row in rows:
+                yield from row
+        case plan.CatalogRows(key=(_, value)):
+            yield value
+        case plan.FunctionRows(arguments=arguments):
+            for each in arguments:
+                yield from each
         case plan.TiedLimit(limit=limit, offset=offset, keys=keys):
             yield from (part for part in (limit, offset, *keys) if part is not None)
         case plan.FirstOfEach(keys=keys):
@@ -80,11 +81,6 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
             yield from aggregates
         case plan.Windowed(calls=calls):
             yield from calls
-        case plan.Join(condition=condition):
-            if isinstance(node, plan.HashJoin):
-                yield from (part for pair in node.keys for part in pair)
-            if condition is not None:
-                yield condition
         case plan.WithScan(run=run) if run is not None:
             yield run
         case plan.Apply(question=question, guard=guard):
@@ -93,10 +89,6 @@ def expressions(node: plan.QueryNode) -> Iterator[Expression]:
                 yield from question.keys
                 question = question.question
             yield from question.operands if isinstance(question, plan.AnyMatch) else ()
-        case plan.CatalogRows() | plan.LookupJoin() | plan.SetOperation() | plan.Distinct():
-            return
-        case plan.Recursion() | plan.Barrier() | plan.InitPlan() | plan.With() | plan.WithScan() | plan.Adaptive():
-            return
 
 
 def _expressions_of_access(access: plan.Access) -> Iterator[Expression]:
@@ -123,7 +115,7 @@ def nodes(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
     while waiting:
         node = waiting.pop()
         yield node
-        waiting.extend(inputs(node))
+        waiting += [getattr(node, name) for name in INPUT_FIELDS[type(node)]]
 
 
 def table_scans(node: plan.QueryNode) -> Iterator[plan.Scan]:
@@ -247,19 +239,17 @@ def _equated(condition: Expression) -> tuple[Expression, Expression] | None:
     match condition:
         case Call(function, (left, right)) if function.is_operator and function.name == "=":
             for inner, outer in ((left, right), (right, left)):
-                if columns_in(inner) and not columns_in(outer) and not _has_outer(inner):
+                if columns_in(inner) and not columns_in(outer) and not inner.contains & Contains.OUTER_COLUMN:
                     return inner, outer
     return None
-
-
-def _has_outer(expression: Expression) -> bool:
-    return any(isinstance(part, OuterValue) for part in walk(expression))
 
 
 def outer_columns(node: plan.QueryNode) -> set[PlanColumn]:
     """The columns that the plan uses but no node of it produces: they belong to rows of an outer query."""
     below = list(nodes(node))
-    outer = outer_columns_of(expression for each in below for expression in expressions(each))
+    outer = outer_columns_of(
+        [value for each in below for value in expressions(each) if value.contains & Contains.OUTER_COLUMN]
+    )
     for each in below:
         if not outer:
             break
@@ -295,27 +285,7 @@ def _new_columns(node: plan.QueryNode) -> tuple[PlanColumn, ...]:
 
 def calls_query(*values: Expression) -> bool:
     """Whether any of the expressions calls the function of an `InitPlan`."""
-    return any(isinstance(part, Call) and part.function.is_query for value in values for part in walk(value))
-
-
-def is_volatile_plan(node: plan.QueryNode) -> bool:
-    """Whether an expression in it is volatile, as `random()` is.
-
-    Functions in FROM do not count. As in PostgreSQL, the plan decides for which rows they are called.
-    """
-    values = (value for part in with_pauses(nodes(node)) for value in expressions(part))
-    return any(is_volatile(value) for value in values if type(value) is not ColumnValue)
-
-
-def volatile_sources(node: plan.QueryNode) -> list[plan.FunctionRows]:
-    """The nodes that get their rows from volatile functions."""
-    sources = (part for part in nodes(node) if isinstance(part, plan.FunctionRows))
-    return [part for part in sources if any(function.volatile for function in part.functions)]
-
-
-def calls_volatile(node: plan.QueryNode) -> bool:
-    """Whether the plan may have effects, so that it must be neither shared nor dropped."""
-    return bool(volatile_sources(node)) or is_volatile_plan(node)
+    return any(value.contains & Contains.QUERY for value in values)
 
 
 def locks_for_each_row(node: plan.QueryNode) -> bool:
@@ -327,6 +297,6 @@ def locks_for_each_row(node: plan.QueryNode) -> bool:
             values = tuple(value for part in nodes(each) for value in expressions(part))
         case _:
             return False
-    functions = (part.function for value in values for part in walk(value) if isinstance(part, Call))
+    functions = (part.function for part in parts_with(values, Contains.VOLATILE_CALL) if isinstance(part, Call))
     locks = "pg_try_advisory_" if isinstance(node, plan.Filter) else ("pg_try_advisory_", "lock_row")
     return any(function.volatile and function.name.startswith(locks) for function in functions)

@@ -15,11 +15,12 @@ up the ordinals when it builds the operators.
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from enum import Enum
 from math import prod
 from typing import Any, Final, Protocol, TypeAlias
 
+from msgspec import structs
 from msgspec.structs import astuple
 
 from mynode.base.frozen import Frozen
@@ -641,7 +642,7 @@ def _of_both(kind: JoinKind, left: QueryNode, right: QueryNode) -> tuple[PlanCol
 
 
 def _nullable(columns: tuple[PlanColumn, ...]) -> tuple[PlanColumn, ...]:
-    return tuple([column if column.nullable else replace(column, nullable=True) for column in columns])
+    return tuple([column if column.nullable else structs.replace(column, nullable=True) for column in columns])
 
 
 class SetOperator(Enum):

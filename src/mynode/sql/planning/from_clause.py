@@ -12,11 +12,10 @@ The optimizer finds a good order of the joins (`optimizer.paths`). Here they hav
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import count
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import MAX_JOINED_TABLES
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
@@ -51,6 +50,7 @@ from mynode.sql.catalog.tables import system_table
 from mynode.sql.functions.json_records import with_columns
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.sql.functions.series import as_rows
+from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import (
     Call,
     Coalesce,
@@ -63,7 +63,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     is_nullable,
 )
-from mynode.sql.plan.parts import calls_volatile, outer_columns
+from mynode.sql.plan.parts import outer_columns
 from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
@@ -209,7 +209,7 @@ class FromPlanner:
         arguments = tuple(tuple(map(_all_outer, call.arguments)) for call in calls)
         rows = plan.FunctionRows(functions, arguments, tuple(columns), reference.with_ordinality)
         needed = outer_columns(rows).union(*(each.needs() for each in pending)) - {each.column for each in pending}
-        node: plan.QueryNode = replace(rows, runs_once=calls_volatile(rows) and not needed)
+        node: plan.QueryNode = replace(rows, runs_once=plan_is_volatile(rows) and not needed)
         if pending:  # Sub-queries in the arguments must run first.
             results = with_subqueries(
                 plan.ValueRows(((),), ()),

@@ -14,10 +14,10 @@ LIMIT. With DISTINCT, it must be at the bottom: Project, Distinct, Sort, Limit.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from dataclasses import replace
 from functools import partial
 from itertools import chain
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     DuplicateAliasError,
     InvalidColumnReferenceError,

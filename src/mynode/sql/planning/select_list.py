@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from dataclasses import replace
 from typing import Final
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     AmbiguousColumnError,

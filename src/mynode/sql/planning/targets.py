@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
-from dataclasses import replace
 
+from mynode.base.frozen import replace
 from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE

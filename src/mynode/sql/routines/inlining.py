@@ -31,6 +31,7 @@ from mynode.sql.functions.records import ROW
 from mynode.sql.optimizer.comparisons import comparison
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
+from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import (
     Call,
     Case,
@@ -51,7 +52,7 @@ from mynode.sql.plan.expressions import (
     rewrite,
     walk,
 )
-from mynode.sql.plan.parts import calls_volatile, expressions, nodes
+from mynode.sql.plan.parts import expressions, nodes
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import need_schemas
@@ -226,7 +227,7 @@ class _Inliner:
         if instance.is_whole([each.type for each in values]) and result.fields:
             values = entries_of(values[0])
         wanted = result.fields or [result]
-        if len(values) != len(wanted) or calls_volatile(query) or (result.fields and result.domain):
+        if len(values) != len(wanted) or plan_is_volatile(query) or (result.fields and result.domain):
             raise _NotInlinedError
         if any(type_.fields and value.type is not type_.type for type_, value in zip(wanted, values, strict=True)):
             raise _NotInlinedError

@@ -26,20 +26,25 @@ _LEAST_SHARE: Final = _STEP**-12
 class Shares:
     """The `Choice` for the tests whose shares the optimizer has asked for. An answer has the exponent of each share."""
 
-    def __init__(self, tests: Iterable[Test]) -> None:
-        self._tests = tuple(tests)
+    def __init__(self, guesses: Mapping[Test, float]) -> None:
+        self._tests = tuple(guesses)
+        self._guessed = _exponents(guesses.values())
         self.values = tuple(value for test in self._tests for value in test.values)
         ends = accumulate((len(test.values) for test in self._tests), initial=0)
         self._places = tuple(zip(self._tests, starmap(slice, pairwise(ends)), strict=True))
 
-    def answer(self, values: Row, context: ExecutionContext) -> tuple[tuple[int, ...], Row]:
-        """See `Choice`."""
+    def answer(self, values: Row, context: ExecutionContext) -> tuple[tuple[int, ...], Row] | None:
+        """See `Choice`. The general plan runs if the optimizer has guessed about right, as it usually does."""
         shares = [
             test.estimate(values[place], context) if isinstance(test, SearchTest) else test.share(values[place])
             for test, place in self._places
         ]
-        return tuple([round(log(max(share, _LEAST_SHARE), _STEP)) for share in shares]), ()
+        return None if (found := _exponents(shares)) == self._guessed else (found, ())
 
     def assuming(self, answer: tuple[int, ...], statement: plan.Plan) -> tuple[plan.Plan, Mapping[Test, float]]:
         """See `Choice`."""
         return statement, {test: _STEP**exponent for test, exponent in zip(self._tests, answer, strict=True)}
+
+
+def _exponents(shares: Iterable[float]) -> tuple[int, ...]:
+    return tuple([round(log(max(share, _LEAST_SHARE), _STEP)) for share in shares])

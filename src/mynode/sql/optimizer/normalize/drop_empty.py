@@ -13,23 +13,43 @@
 from __future__ import annotations
 
 from collections.abc import Iterable
-from dataclasses import replace
 from operator import is_
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.fold_constants import folded, never_passes
 from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import column_for, rewrite_query
-from mynode.sql.plan.expressions import And, ColumnValue, Constant, Expression, IsNull, Or, PlanColumn, with_children
+from mynode.sql.plan.expressions import (
+    And,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Or,
+    PlanColumn,
+    conjuncts,
+    with_children,
+)
 from mynode.values.types import BOOLEAN
 
 _FALSE: Final = Constant(False, BOOLEAN)
 
 
-@rule(plan.Filter, plan.Limit, plan.Join, plan.ValueRows, from_top=True)
+def _may_lose_all_rows(node: plan.Filter | plan.Join | plan.Limit | plan.ValueRows) -> bool:
+    if isinstance(node, plan.ValueRows):
+        return not node.rows
+    if isinstance(node, plan.Limit):
+        return isinstance(node.limit, Constant) and node.limit.value == 0
+    return node.condition is not None and any(
+        isinstance(each, (Constant, IsNull, Or)) for each in conjuncts(node.condition)
+    )
+
+
+@rule(plan.Filter, plan.Join, plan.Limit, plan.ValueRows, if_any=_may_lose_all_rows)
 def drop_empty(top: plan.QueryNode) -> plan.QueryNode:
     return rewrite_query(top, _without_empty)
 

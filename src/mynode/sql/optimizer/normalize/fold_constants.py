@@ -18,9 +18,9 @@ Two kinds of constant expression stay as they are:
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan

@@ -14,9 +14,9 @@ whose result does not depend on the order of the rows, not even in its last digi
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan

@@ -11,9 +11,9 @@ The condition of a later join, an IN, or a WHERE outside a view has the same eff
 from __future__ import annotations
 
 from collections.abc import Sequence, Set
-from dataclasses import replace
 from functools import partial
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import change_inputs

@@ -10,10 +10,10 @@ only if it adds no rows.
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Set
-from dataclasses import replace
 from itertools import compress
 from typing import assert_never
 
+from mynode.base.frozen import replace
 from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.rule import rule
@@ -28,7 +28,7 @@ type Descend = Callable[[plan.QueryNode, plan.QueryNode, Wanted], plan.QueryNode
 """Prunes an input. It takes the node above, the input, and the wanted columns, among which there may be others."""
 
 
-@rule(plan.Join, plan.LookupJoin, plan.Apply, plan.Aggregation, plan.Windowed, plan.SetOperation, from_top=True)
+@rule(plan.Join, plan.LookupJoin, plan.Apply, plan.Aggregation, plan.Windowed, plan.SetOperation, if_any=bool)
 def prune_columns(top: plan.QueryNode) -> plan.QueryNode:
     return _descend(top, top, frozenset(top.columns)) if top.columns else picked(top, top, (), _descend)
 

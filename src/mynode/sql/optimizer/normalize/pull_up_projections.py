@@ -21,11 +21,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterable, Mapping
-from dataclasses import replace
 from functools import partial
 from itertools import islice
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.normalize.outer_to_inner import is_null_without

@@ -29,8 +29,8 @@ More limits:
 from __future__ import annotations
 
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import LOCK_PAGE
 from mynode.sql.optimizer.comparisons import comparison, equated_sides

@@ -35,4 +35,4 @@ RULES: Final = (
 
 def normalize(top: plan.QueryNode, without: object = None) -> plan.QueryNode:
     """The query after all rules. Tests can leave one out."""
-    return apply_rules(top, RULES if without is None else [each for each in RULES if each is not without])
+    return apply_rules(top, RULES, without)

@@ -356,12 +356,13 @@ def fraction_for(node: plan.Limit | plan.TiedLimit) -> float:
 def wanted_rows(counts: Sequence[Expression | None], knowledge: Knowledge | None) -> float:
     """The sum of a LIMIT and its OFFSET. If they are parameters, the plan gets variants for their values."""
     given = tuple(each for each in counts if each is not None)
+    values = (count.value if isinstance(count, Constant) else PAGE_ROWS for count in given)
+    guess = sum(max(0, value) if isinstance(value, int) else MOST_PAGE_ROWS for value in values)
     if knowledge is not None and not all(isinstance(each, Constant) for each in given) and are_known_at_start(given):
-        knowledge.asked[test := PageTest(given)] = None
+        knowledge.asked[test := PageTest(given)] = guess / MOST_PAGE_ROWS
         if test in knowledge.assumed:
             return knowledge.assumed[test] * MOST_PAGE_ROWS
-    values = (count.value if isinstance(count, Constant) else PAGE_ROWS for count in given)
-    return sum(max(0, value) if isinstance(value, int) else MOST_PAGE_ROWS for value in values)
+    return guess
 
 
 def estimates_of(statement: plan.Explain) -> dict[int, Estimate]:

@@ -29,7 +29,12 @@ from mynode.sql.optimizer.rewriting import change_expressions, column_for, rewri
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.unnest.guards import ALWAYS, Guards
 from mynode.sql.optimizer.unnest.pull_up import only_locks
-from mynode.sql.plan.effects import node_can_fail_for_some_rows, plan_can_fail_for_some_rows, plan_is_volatile
+from mynode.sql.plan.effects import (
+    computes_volatile,
+    node_can_fail_for_some_rows,
+    plan_can_fail_for_some_rows,
+    plan_is_volatile,
+)
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -42,7 +47,7 @@ from mynode.sql.plan.expressions import (
     substitute,
     walk,
 )
-from mynode.sql.plan.parts import expressions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, nodes, outer_columns
 from mynode.values.types import SHORT_TYPES, Value
 
 _MOST_VALUES: Final = 100_000
@@ -120,7 +125,7 @@ def _is_same_for_all_rows(node: plan.Apply, uses: _Uses, *, is_guarded: bool) ->
     is_plain_test = not is_guarded and uses.is_only_tested(node.column)
     if plan_is_volatile(node.subquery) and not is_plain_test:
         return False
-    if outer and is_volatile_plan(node.subquery) and not only_locks(node.subquery):
+    if outer and computes_volatile(node.subquery) and not only_locks(node.subquery):
         return False
     return not isinstance(node.question, plan.AnyMatch) or (not outer and _is_small_set(node.subquery, node.question))
 

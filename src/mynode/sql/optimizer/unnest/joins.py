@@ -24,7 +24,12 @@ from mynode.sql.optimizer.single_rows import is_unique
 from mynode.sql.optimizer.unnest.laterals import row_of
 from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, only_locks, pulled_up, selected
 from mynode.sql.optimizer.unnest.push_domain import of_group_or_empty
-from mynode.sql.plan.effects import can_fail_for_some_rows, plan_can_fail_for_some_rows, plan_is_volatile
+from mynode.sql.plan.effects import (
+    can_fail_for_some_rows,
+    computes_volatile,
+    plan_can_fail_for_some_rows,
+    plan_is_volatile,
+)
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -47,7 +52,7 @@ from mynode.sql.plan.expressions import (
     substitute,
     walk,
 )
-from mynode.sql.plan.parts import expressions, filter_conditions, is_volatile_plan, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, filter_conditions, nodes, outer_columns
 from mynode.values.types import FLOAT
 
 # --- semi and anti joins ----------------------------------------------------------------------------------------------
@@ -93,7 +98,7 @@ def _test_in(condition: Expression) -> tuple[PlanColumn, bool] | None:
 def _semi_join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
     outer, subquery, question = frozenset(node.input.columns), node.subquery, node.question
     is_correlated = not outer_columns(subquery).isdisjoint(outer)
-    if is_volatile_plan(subquery) and (is_correlated or not only_locks(subquery)):
+    if computes_volatile(subquery) and (is_correlated or not only_locks(subquery)):
         if negated or outer_columns(subquery):
             return None
         subquery = materialized(subquery, estimated_rows(subquery))  # It runs once, and later rules leave it whole.

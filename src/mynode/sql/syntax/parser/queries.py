@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.relation.names import TEMPORARY, qualified
 from mynode.sql.syntax import ast
