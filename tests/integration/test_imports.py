@@ -1,4 +1,4 @@
-"""A running node imports nothing, so it needs neither a file descriptor nor its installation for that."""
+"""For ordinary work a running node imports nothing, so that needs neither a file descriptor nor its installation."""
 
 from __future__ import annotations
 

@@ -162,7 +162,7 @@ BUGS = {
             "a read takes the node's own state",
             StateAccess,
             "ask_fresh_view",
-            "self._ask_raft(ReadAsk(reply, meanwhile))",
+            "self._ask_raft(ReadAsk(reply, guess))",
             "reply.answer(self.newest_view)",
         ),
         Bug("a view is served too early", StateMachineActor, "_serve_views", "at_least <= applied_index", "True"),

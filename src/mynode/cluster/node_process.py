@@ -62,7 +62,7 @@ def import_everything() -> None:
     """Import all code that the node may need, so that a `lazy import` finds its module in memory.
 
     Later an import would stall Raft, and would fail if the node has no file descriptor left or if its installation has
-    been replaced.
+    been replaced. Only stemmers, ICU and Python's codecs are left to the first statement that needs them.
     """
     # MyNode uses no BLAS. numpy's would start a thread for each core, and end the process if one cannot start.
     os.environ["OPENBLAS_NUM_THREADS"] = "1"

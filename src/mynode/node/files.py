@@ -20,6 +20,7 @@ from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log.format import FILE_PREFIX
 from mynode.storage.raft_log.recovery import has_previous_format
+lazy from mynode.upgrade.directory import upgrade_directory
 
 
 class NodeFiles(Frozen):
@@ -55,8 +56,6 @@ class NodeFiles(Frozen):
         """
         disk = BallastedDisk(disk, FILE_PREFIX)
         if has_previous_format(disk):
-            from mynode.upgrade.directory import upgrade_directory  # only now, because it runs once in a node's life
-
             upgrade_directory(disk)
         raft_log = RaftLog.open(disk, segment_bytes=segment_bytes)
         finish_install(disk, raft_log)

@@ -19,6 +19,10 @@ from functools import cached_property
 from pathlib import Path
 from typing import Any, Final
 
+lazy import structlog
+lazy from cryptography import exceptions, x509
+lazy from cryptography.hazmat.primitives import hashes
+
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.log_throttle import LogThrottle
@@ -40,9 +44,6 @@ class ServerContext(ssl.SSLContext):
     @cached_property
     def end_point(self) -> bytes | None:
         """The certificate's hash for channel binding (RFC 5929); None if its signature names no hash function."""
-        from cryptography import exceptions, x509  # Only for logins by password, because it takes several MB.
-        from cryptography.hazmat.primitives import hashes
-
         try:
             certificate = x509.load_pem_x509_certificate(self.pem)
             function = certificate.signature_hash_algorithm
@@ -127,8 +128,6 @@ class Certificates:
             kept = self._kept[make] = stamp, make()
         if kept[0] == stamp:
             return kept[1]
-        import structlog  # Only for a renewal: this import would be a quarter of the time of `mynode status`.
-
         log = structlog.get_logger(__name__)
         try:
             context = make()

@@ -10,7 +10,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Set
 from enum import Enum, auto
-from typing import cast
+from typing import Final, TypeIs, get_args
 
 from msgspec.structs import astuple
 
@@ -46,14 +46,14 @@ class Node(Frozen, eq=False):
 
 def inputs(node: Node) -> list[RowNode | VectorNode]:
     """The nodes directly below, without those that are planned `Later`."""
-    return cast("list[RowNode | VectorNode]", [field for field in astuple(node) if isinstance(field, Node)])
+    return [field for field in astuple(node) if _is_node(field)]
 
 
 def batch_inputs(node: RowNode) -> list[RowNode]:
     """The inputs from which the node gets batches of rows."""
     if isinstance(node, (AtOnce, ToRows, VectorSort)):
         return []
-    return [node.input] if isinstance(node, With) and node.keeps_vectors else cast("list[RowNode]", inputs(node))
+    return [node.input] if isinstance(node, With) and node.keeps_vectors else list(filter(_has_rows, inputs(node)))
 
 
 # --- reading tables ---------------------------------------------------------------------------------------------------
@@ -714,3 +714,12 @@ type VectorNode = (
     | VectorNestedLoop
     | VectorSetOperation
 )
+_ROW_NODES: Final = get_args(RowNode.__value__)
+
+
+def _is_node(value: object) -> TypeIs[RowNode | VectorNode]:
+    return isinstance(value, Node)
+
+
+def _has_rows(node: RowNode | VectorNode) -> TypeIs[RowNode]:
+    return isinstance(node, _ROW_NODES)

@@ -44,6 +44,8 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.planning import conflicts, copied_values, plain_rows, references
+from mynode.sql.planning.constant_rows import constant_rows
+from mynode.sql.planning.current_of import is_current
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.select_list import outputs_of
@@ -269,8 +271,6 @@ class ChangePlanner:
         if isinstance(source, ast.Query):
             source_plan = self._queries.open_query(source)
             return source_plan, column_values(source_plan, self._parameters)
-        from mynode.sql.planning.constant_rows import constant_rows  # only for long statements
-
         return constant_rows(source, targets, self._queries.binder(Scope(), "VALUES"), self._ids, self._parameters)
 
     def _rows_in_parts(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
@@ -481,8 +481,6 @@ class ChangePlanner:
 
     def _is_current(self, scan: plan.Scan, cursor: ast.Identifier, target: Target) -> Expression:
         """WHERE CURRENT OF. In a routine, the cursor can be a variable."""
-        from mynode.sql.planning.current_of import is_current  # rarely used
-
         if target.is_view or scan.table.id == NO_ID:
             raise FeatureNotSupportedError("WHERE CURRENT OF on a view is not implemented", position=cursor.position)
         variables, calls = self._parameters.variables, TypedCalls(self._parameters)

@@ -5,6 +5,7 @@ from __future__ import annotations
 from mynode.base.limits import MAX_NESTING, SHORT_STATEMENT_CHARS
 from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.constant_rows import survey
 from mynode.sql.syntax.parser import indexes
 from mynode.sql.syntax.parser.arrays import parse_subscripts
 from mynode.sql.syntax.parser.cursor import Cursor
@@ -78,8 +79,6 @@ def _parse_copied_row(cursor: Cursor, columns: tuple[ast.Identifier, ...]) -> as
 
 def _parse_constant_rows(cursor: Cursor) -> ast.ConstantRows | None:
     """None, without moving the cursor, unless all rows of this VALUES are of that kind."""
-    from mynode.sql.syntax.constant_rows import survey  # only for long statements
-
     text, position, start = cursor.text, cursor.token.position, cursor.following.position - 1
     if (found := survey(text, start)) is None:
         return None
