@@ -11,8 +11,9 @@ condition such as `doc ? 'error'`. It can change at any time, so it only decides
 from __future__ import annotations
 
 from collections.abc import Iterable
-from typing import Any, Final
+from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix
 from mynode.relation.paths import path_of
@@ -66,11 +67,11 @@ def knowledge_of(tables: Iterable[Table], source: Source, *, counts_rows: bool) 
 def with_knowledge(top: plan.QueryNode, knowledge: Knowledge) -> plan.QueryNode:
     """The query in which each scan has what is known about its table."""
 
-    def informed(scan: Any) -> plan.QueryNode:
-        rows = knowledge.rows.get(scan.table.id, plan.UNKNOWN_ROWS)
-        return plan.Scan(scan.table, scan.table_columns, scan.key, scan.is_locked, scan.computed, rows, knowledge)
+    def informed(node: plan.QueryNode) -> plan.QueryNode:
+        assert isinstance(node, plan.Scan)
+        return replace(node, table_rows=knowledge.rows.get(node.table.id, plan.UNKNOWN_ROWS), knowledge=knowledge)
 
-    return from_bottom(list(nodes(top)), informed, (plan.Scan,))
+    return from_bottom(list(nodes(top)), informed, (plan.Scan, plan.PathScan))
 
 
 class Assumptions:

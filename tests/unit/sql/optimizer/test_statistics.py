@@ -58,8 +58,8 @@ def test_variants_are_bounded_and_a_look_up_by_key_is_never_planned_again(monkey
     before = database.engine.prepare(by_key, database.view)
     database.execute("ANALYZE job")
     assert database.engine.prepare(by_key, database.view) is before
-    assert fetched(database, "SELECT * FROM job WHERE state = $1", "done") == (1497, None)
-    assert fetched(database, "SELECT * FROM job WHERE state = $1", "ready") == (3, None)
+    for state, expected in (("done", (1497, None)), ("gone", (0, 0)), ("ready", (3, None))):  # The first needs none.
+        assert fetched(database, "SELECT * FROM job WHERE state = $1", state) == expected
 
 
 def test_a_sample_describes_the_table(monkeypatch):
