@@ -50,7 +50,12 @@ async def test_random_pipelines_answer_as_they_do_one_by_one(client, seed) -> No
         random, found = Random(seed), [await client.ask(run(*SCHEMA))]
         for _ in range(8):
             await client.ask(run(f"BEGIN ISOLATION LEVEL {random.choice(LEVELS)}"))
-            chosen = [each(sql, random.randrange(6)) for sql in random.choices(STATEMENTS, k=random.randrange(4, 16))]
+            texts = random.choices(STATEMENTS, k=random.randrange(3, 9))
+            chosen = [
+                (b"" if number else parse(sql)) + execute(str(random.randrange(6)))
+                for sql in texts
+                for number in range(random.choice((1, 1, 2, 5)))
+            ]
             found += [await ask(chosen), await client.ask(run("COMMIT"))]
         return [*found[1:], await client.ask(run("SELECT item::TEXT FROM item", "SELECT log::TEXT FROM log"))]
 
@@ -63,6 +68,18 @@ async def test_each_statement_is_counted(client) -> None:
     assert await client.ask(each(sql, 2, 0, 1, 2)) == ["UPDATE 2", "UPDATE 0", "UPDATE 1", "UPDATE 2", "ZI"]
     counted = await client.ask(run(f"SELECT calls || ' ' || rows FROM pg_stat_statements WHERE query = '{sql}'"))
     assert counted[0] == "5 5"
+
+
+async def test_each_of_many_writes_has_its_own_notices_and_error(client) -> None:
+    await client.ask(run(*SCHEMA, "INSERT INTO item VALUES (1, 3), (2, 7)"))
+    found = await client.ask(each("UPDATE item SET n = n + 1 WHERE id = $1", 1, 0, 1, 1, 2, 2, 1))
+    assert found == ["UPDATE 1", "UPDATE 0", "N", "UPDATE 1", "UPDATE 1", "UPDATE 1", "23514", "ZI"]
+
+
+async def test_each_of_many_writes_has_its_own_timeout(client) -> None:
+    await client.ask(run("INSERT INTO t VALUES (1)", "SET statement_timeout = 700"))
+    sql = "UPDATE t SET a = a WHERE a = $1 AND pg_sleep(0.2) IS NOT NULL"
+    assert await client.ask(each(sql, 1, 1, 1, 1)) == ["UPDATE 1"] * 4 + ["ZI"]
 
 
 async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions) -> None:

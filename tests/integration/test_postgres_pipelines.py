@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager
+from datetime import timedelta
 from itertools import count, pairwise
 from pathlib import Path
 from random import Random
@@ -550,6 +551,14 @@ async def test_a_batch_of_inserts_is_one_request(client: Client, requests_sent, 
     assert requests_sent == ["BEGIN", sql, "SELECT sum(a) FROM t", "COMMIT"]
     counted = await client.ask(run(f"SELECT calls || ' ' || rows FROM pg_stat_statements WHERE query = '{sql}'"))
     assert counted[0] == "50 50"
+
+
+async def test_a_batch_of_other_writes_is_one_request(client: Client, requests_sent, monkeypatch) -> None:
+    monkeypatch.setattr("mynode.session.repeated.LONGEST", timedelta(minutes=10))
+    sql = "INSERT INTO u VALUES ($1) ON CONFLICT DO NOTHING"
+    await client.ask(run("CREATE TABLE u (a INTEGER PRIMARY KEY)"))
+    assert await client.ask(inserts(sql, (1, 1, 2, 2, 3, 3))) == ["INSERT 0 1", "INSERT 0 0"] * 3 + ["ZI"]
+    assert requests_sent[-3:] == ["BEGIN", sql, "COMMIT"]
 
 
 @pytest.mark.parametrize(("wrong", "sqlstate"), [(3, "23505"), ("x", "22P02"), (2**31, "22003")])

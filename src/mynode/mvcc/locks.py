@@ -166,6 +166,9 @@ class Scopes(Protocol):
     def note_statement(self) -> None:
         """A statement begins that may need locks."""
 
+    def only_try(self) -> None:
+        """The order of the run's locks matters. If one of them is busy, the run is repeated eagerly."""
+
     def waiting(self, transaction: Transaction) -> AbstractContextManager[None]:
         """A block that waits at its end for the locks that were noted in it. Raises the errors of a wait."""
 

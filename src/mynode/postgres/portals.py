@@ -17,8 +17,8 @@ that belong between their results. `settle` puts everything together:
     session gets        A, B
     client receives     bound │ result A │ bound │ result B │ ready
 
-If they repeat one INSERT, as the batches of drivers do, the session gets one statement with many rows of parameters.
-Where that fails, they run one by one.
+If they repeat one write that returns no rows, as the batches of drivers do, the session gets one statement with many
+rows of parameters. Where that gets no further than the first, they run one by one.
 """
 
 from __future__ import annotations
@@ -63,8 +63,6 @@ from mynode.values.sizes import has_long_value
 from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = 256
-_INSERTED: Final = Completion("INSERT 0 1", 1)
-_INSERTED_REPLY: Final = replies.command_complete(_INSERTED.tag)
 _ALL_SENT = Completion("SELECT 0", 0)
 _Ahead: TypeAlias = "list[tuple[Portal, bytearray]]"
 
@@ -151,11 +149,13 @@ class Portals:
         last, self._exchange.replies = self._exchange.replies, bytearray()
         single: _Ahead = []
         for bulk, (*alike,) in groupby(ahead, _bulk_of):
-            if bulk is not None and len(alike) > 1:
+            while bulk is not None and len(alike) > 1:
                 await self._run_each(single)
-                single = alike[await self._insert_in_bulk(alike) :]
-            else:
-                single += alike
+                single, runs = [], await self._run_in_bulk(alike)
+                del alike[:runs]
+                if runs == 1:
+                    break
+            single += alike
         await self._run_each(single)
         self._exchange.replies += last
 
@@ -176,22 +176,26 @@ class Portals:
             self._exchange.replies += before
             raise
 
-    async def _insert_in_bulk(self, ahead: _Ahead) -> int:
+    async def _run_in_bulk(self, ahead: _Ahead) -> int:
         """Run the first statement, and as many of the others as the session can. Returns how many have run."""
         (first, before), *others = ahead
         self._check_cancelled(before)
         self._start(first, more=tuple([portal.parameters for portal, _ in others]))
         self._exchange.replies += before
         await self._receive(first, 0, is_simple=False)
-        runs = 1 if first.completion is None else first.completion.runs
-        if runs > 1:
-            first.completion = _INSERTED
-        self._complete(first, 0, 0)
-        sent = self._exchange.replies
-        for portal, before in others[: runs - 1]:
-            sent += before + replies.NO_ROWS + _INSERTED_REPLY if portal.tells_columns else before + _INSERTED_REPLY
-            portal.completion, portal.tells_columns, portal.parameters = _INSERTED, False, ()
-        return runs
+        if (done := first.completion) is None or not done.counts:
+            self._complete(first, 0, 0)
+            return 1
+        words = done.tag.rpartition(" ")[0]
+        for (portal, before), count in zip(ahead, done.counts, strict=False):
+            if portal is not first:
+                self._exchange.replies += before + replies.NO_ROWS if portal.tells_columns else before
+            if portal is ahead[done.runs - 1][0]:
+                self._exchange.tell(done.notices)
+            portal.completion, reply = _counted(words, count)
+            portal.tells_columns, portal.parameters = False, ()
+            self._exchange.replies += reply
+        return done.runs
 
     def tell_columns(self, columns: Sequence[ColumnInfo], formats: Sequence[int]) -> Sequence[Encode]:
         """Describe the columns of a result to the client, or report that it has none. Returns their encoders."""
@@ -355,7 +359,13 @@ class Portals:
 def _bulk_of(ahead: tuple[Portal, bytearray]) -> object:
     """The same for portals that may run as one request; None if this one may not."""
     statement = ahead[0].statement
-    return (statement.sql, statement.declared, statement.description) if statement.may_insert_in_bulk else None
+    return (statement.sql, statement.declared, statement.description) if statement.is_only_write else None
+
+
+@lru_cache(64)
+def _counted(words: str, count: int) -> tuple[Completion, bytes]:
+    """The completion of a write, and its message."""
+    return Completion(tag := f"{words} {count}", count), replies.command_complete(tag)
 
 
 def is_suspended(completion: Completion, sent: int, max_rows: int) -> bool:

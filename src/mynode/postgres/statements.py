@@ -32,7 +32,6 @@ _QUERIES: Final = frozenset(("SELECT", "VALUES", "WITH", "TABLE", "("))
 _RETURNING: Final = re.compile("returning", re.IGNORECASE)
 _SETS: Final = re.compile("set_config", re.IGNORECASE)
 """A query can call this function, for example to set the time zone in which later parameters are read."""
-_NEVER_IN_BULK: Final = re.compile(r"\b(?:returning|conflict|select)\b", re.IGNORECASE)
 
 
 def is_copy(sql: str) -> bool:
@@ -109,11 +108,6 @@ class Statement:
     def is_only_write(self) -> bool:
         """Whether it changes rows and returns none, so that a limit for the rows means nothing."""
         return first_word(self.sql) in _WRITES and _RETURNING.search(self.sql) is None
-
-    @cached_property
-    def may_insert_in_bulk(self) -> bool:
-        """Whether it is worth asking the session to run the statement for many portals at once."""
-        return first_word(self.sql) == "INSERT" and _NEVER_IN_BULK.search(self.sql) is None
 
     @property
     def kept_bytes(self) -> int:

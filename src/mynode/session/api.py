@@ -69,8 +69,8 @@ class StatementRequest(Frozen):
         known_columns: the columns that the client remembers from an earlier description; see `check_columns`.
         at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
         takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
-        is_bulk: whether `more` stands for statements of their own. They run only if their rows can be inserted at once,
-            one for each. This is never sent over the network.
+        is_bulk: whether `more` stands for statements of their own. They are writes in a transaction, and return no
+            rows; see `repeated.in_bulk`. This is never sent over the network.
     """
 
     session_id: SessionId

@@ -15,10 +15,12 @@ are run one by one to find the row at fault.
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
@@ -36,7 +38,7 @@ LONGEST: Final = timedelta(seconds=1)
 def repeated(
     first: Execution,
     every: Sequence[Row],
-    begin: Callable[[Row], Execution] | None,
+    begin: Callable[[Row], Execution],
     begin_all: Callable[[Sequence[Row]], Execution | None],
     context: ExecutionContext,
     clock: Callable[[], datetime],
@@ -46,12 +48,12 @@ def repeated(
     Args:
         first: the run for the first row of parameters.
         every: all rows of parameters.
-        begin: begins a run for one of the other rows; None if they must not run one by one.
+        begin: begins a run for one of the other rows.
         begin_all: begins one execution for several rows; see `PreparedStatement.run_for_all`.
         context: that of the first run. All runs share its transaction and its session.
         clock: the wall clock.
     """
-    writes, session = context.transaction.writes, settings_of(context)
+    writes = context.transaction.writes
     end, most_bytes = clock() + LONGEST, writes.size_bytes + MAX_APPEND_BYTES
 
     def is_enough() -> bool:
@@ -66,27 +68,19 @@ def repeated(
         done, count, notices = done + len(portion), count + result.rows_affected, result.notices
     if done:
         return Completion(f"INSERT 0 {count}", count, done, notices)
-    if begin is None:
-        return (yield from first)
     end = clock() + LONGEST  # Otherwise a slow batch would fail again after each row.
     rows: list[Row] = []
     completion = _run(first, rows)
-    size = estimated_bytes(rows) + _bytes_of_notices(completion)
+    size = _bytes_of(rows, completion)
+
+    def fits(returned: list[Row], result: Completion) -> bool:
+        nonlocal size
+        size += _bytes_of(returned, result)
+        return size <= MAX_STORED_RESULT_BYTES // 2
+
     for parameters in every[1:]:
-        pause_if_due()
-        if is_enough():
+        if is_enough() or (result := _run_or_undo(begin, parameters, context, rows, fits)) is None:
             break
-        savepoint, returned, mark = writes.savepoint(), len(rows), session.mark()
-        result = _run_if_good(begin, parameters, rows)
-        size += estimated_bytes(rows[returned:]) + (_bytes_of_notices(result) if result and result.notices else 0)
-        if result is None or size > MAX_STORED_RESULT_BYTES // 2:
-            writes.rollback_to(savepoint)
-            writes.release(savepoint)
-            del rows[returned:]
-            if session.rollback_to(mark):
-                session.set_variables()
-            break
-        writes.release(savepoint)
         count, notices = completion.rows_affected + result.rows_affected, completion.notices + result.notices
         completion = Completion(result.tag, count, completion.runs + 1, notices)
     yield from in_batches(rows)
@@ -94,8 +88,42 @@ def repeated(
     return replace(completion, tag=f"{words} {completion.rows_affected}")
 
 
-def _bytes_of_notices(completion: Completion) -> int:
-    return sum([estimated_bytes((notice.packed(),)) for notice in completion.notices])
+def in_bulk(
+    first: Execution,
+    every: Sequence[Row],
+    begin: Callable[[Row], Execution],
+    begin_all: Callable[[Sequence[Row]], Execution | None] | None,
+    context: ExecutionContext,
+    limit_ms: int | None,
+) -> Execution:
+    """Like `repeated`, for writes that a client has sent as statements of their own, and that return no rows.
+
+    The completion has the count of each run, and only the last run can have notices. The runs share one request for
+    locks, but do not wait together, because applications avoid deadlocks by the order of their statements. If a lock is
+    busy, only the first one runs.
+
+    Args:
+        begin_all: given only if each run inserts one row.
+        limit_ms: the `statement_timeout`. The last run must get nearly all of it.
+    """
+    if begin_all is not None and (inserted := _run_all(begin_all, every, context.transaction.writes)) is not None:
+        return replace(inserted, runs=len(every), counts=(1,) * len(every))
+    end = context.present() + min(timedelta(milliseconds=limit_ms) if limit_ms else LONGEST, LONGEST) / 20
+    scopes = context.transaction.notes.scopes or unreachable("a write in a transaction has a coordinator")
+    last = yield from first
+    counts = [last.rows_affected]
+    for parameters in () if scopes.is_eager else every[1:]:
+        if last.notices or context.present() > end:
+            break
+        scopes.only_try()
+        if (result := _run_or_undo(begin, parameters, context, [])) is None:
+            break
+        counts.append((last := result).rows_affected)
+    return replace(last, rows_affected=sum(counts), runs=len(counts), counts=tuple(counts))
+
+
+def _bytes_of(rows: list[Row], completion: Completion) -> int:
+    return estimated_bytes(rows) + sum([estimated_bytes((notice.packed(),)) for notice in completion.notices])
 
 
 def _run_all(
@@ -113,12 +141,29 @@ def _run_all(
         writes.release(savepoint)
 
 
-def _run_if_good(begin: Callable[[Row], Execution], parameters: Row, rows: list[Row]) -> Completion | None:
-    """Returns None if the run fails."""
+def _run_or_undo(
+    begin: Callable[[Row], Execution],
+    parameters: Row,
+    context: ExecutionContext,
+    rows: list[Row],
+    fits: Callable[[list[Row], Completion], bool] | None = None,
+) -> Completion | None:
+    """Like `_run`. Returns None if the run fails, or if its result does not fit. Then nothing has changed."""
+    pause_if_due()
+    writes, session = context.transaction.writes, settings_of(context)
+    savepoint, mark, returned = writes.savepoint(), session.mark(), list[Row]()
     try:
-        return _run(begin(parameters), rows)
-    except SqlError:
-        return None
+        with suppress(SqlError):
+            result = _run(begin(parameters), returned)
+            if fits is None or fits(returned, result):
+                rows += returned
+                return result
+        writes.rollback_to(savepoint)
+    finally:
+        writes.release(savepoint)
+    if session.rollback_to(mark):
+        session.set_variables()
+    return None
 
 
 def _run(run: Execution, rows: list[Row]) -> Completion:

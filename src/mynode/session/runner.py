@@ -654,7 +654,11 @@ class Runner:
                 return prepared.run_for_all(rows, types, prepared_for, self.context(transaction, (), now))
 
             every = (request.parameters, *request.more)
-            run = repeated.repeated(run, every, None if request.is_bulk else begin, begin_all, context, self.now)
+            if request.is_bulk:
+                is_plain = isinstance(parsed.ast, ast.Insert) and parsed.ast.on_conflict is None
+                run = repeated.in_bulk(run, every, begin, begin_all if is_plain else None, context, self.data.limit_ms)
+            else:
+                run = repeated.repeated(run, every, begin, begin_all, context, self.now)
         return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------

@@ -96,6 +96,10 @@ class RoutineLocks:
             self.is_scoped = True
             self.is_timed |= bool(self._locks.timeout_ms or self._timeout_ms)
 
+    def only_try(self) -> None:
+        """See `Scopes.only_try`."""
+        self.is_scoped = True
+
     @contextmanager
     def waiting(self, transaction: Transaction) -> Iterator[None]:
         """See `Scopes.waiting`."""

@@ -86,9 +86,11 @@ class Completion(Frozen):
         tag: PostgreSQL's command tag, such as `INSERT 0 1`.
         rows_affected: -1 for statements to which it does not apply.
         runs: how many sets of parameters it ran with.
+        counts: the `rows_affected` of each run, if they stand for statements of their own.
     """
 
     tag: str
     rows_affected: int
     runs: int = 1
     notices: tuple[Notice, ...] = ()
+    counts: tuple[int, ...] = ()
