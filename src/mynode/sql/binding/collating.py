@@ -9,9 +9,8 @@ from typing import Final
 from mynode.sql.binding.derivation import own_collation
 from mynode.sql.binding.whole_types import deep, whole_type
 from mynode.sql.functions.additions import current_additions
-from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn
-from mynode.values.types import JSONB, TEXT, UNKNOWN, SqlType, is_collatable
+from mynode.values.types import JSONB, UNKNOWN, SqlType, is_collatable
 lazy from mynode.sql.collations import api as collations
 
 SORT_KEY: Final = "sort_key"
@@ -58,15 +57,6 @@ def unkeyed(value: Expression) -> Expression:
 def as_argument(value: Expression) -> Expression:
     """Like `unkeyed`, but it keeps the type by which a routine is chosen."""
     return collations.plain(value, is_exact=True) if value.type.is_keyed and not whole_type(value).domain else value
-
-
-def changes_keys(call: Call) -> bool:
-    """Whether it only gives texts their sort keys, or takes them off. That never fails."""
-    types = (call.type, *(each.type for each in call.arguments))
-    is_cast = call.function.name == f"{CAST_SYMBOL}{TEXT}" and call.function.routine is None
-    return call.function.name == SORT_KEY or (
-        is_cast and any(each.is_keyed for each in types) and all(map(is_collatable, types))
-    )
 
 
 def in_order(value: Expression, position: int = 0) -> Expression:

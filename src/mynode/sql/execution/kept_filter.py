@@ -1,6 +1,6 @@
 """A filter that runs many times over the same rows, in a sub-query that runs for each outer row.
 
-See `optimizer.keep_filtered` for an example.
+See `optimizer.paths.hash_subplans` for an example.
 """
 
 from __future__ import annotations

@@ -35,7 +35,7 @@ def memoized[N: plan.QueryNode, T](estimate: Callable[[N], T]) -> Callable[[N], 
     """Outside a `memo` block, each outermost call has one of its own."""
 
     @wraps(estimate)
-    def recalled(node: N) -> T:
+    def memoizing(node: N) -> T:
         if (known := _KNOWN.get(None)) is None:
             with memo():
                 return estimate(node)
@@ -47,4 +47,4 @@ def memoized[N: plan.QueryNode, T](estimate: Callable[[N], T]) -> Callable[[N], 
         value: T = found[0]
         return value
 
-    return recalled
+    return memoizing

@@ -24,7 +24,7 @@ from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.guards_first import computes_keys
+from mynode.sql.optimizer.paths.guards_first import computes_keys
 from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.lookups import lookup_of

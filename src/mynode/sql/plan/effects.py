@@ -15,13 +15,14 @@ Each line also needs those above it. When in doubt, the answer is the one that f
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from enum import IntEnum
 from typing import Final, TypeGuard
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
-from mynode.sql.functions.function import Aggregate, Failure
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.functions.patterns import cannot_fail
 from mynode.sql.plan.expressions import (
     AggregateCall,
@@ -34,6 +35,7 @@ from mynode.sql.plan.expressions import (
     WindowCall,
     children,
     is_steady,
+    walk,
 )
 from mynode.sql.plan.expressions import is_volatile as is_volatile
 from mynode.sql.plan.parts import expressions, nodes
@@ -71,6 +73,21 @@ def is_safe(value: Expression) -> bool:
 def is_leakproof(value: Expression) -> bool:
     """Whether computing it reveals nothing about a row, except by the result."""
     return _risk(value) is _Risk.NONE and not is_volatile(value)
+
+
+def can_see_effects(value: Expression) -> bool:
+    """Whether its result may depend on what a volatile call has done before, as that of `current_setting` does."""
+    return any(each.takes_context and each.failure is not Failure.NEVER for each in _functions(value))
+
+
+def can_run_routines(value: Expression) -> bool:
+    """Whether it may reach a user's function, which could count its calls. A cast to a domain can, for example."""
+    in_session = (each for each in _functions(value) if each.takes_context)
+    return any(each.routine or (each.parameters and each.name != "current_setting") for each in in_session)
+
+
+def _functions(value: Expression) -> Iterator[Function]:
+    return (part.function for part in walk(value) if isinstance(part, Call))
 
 
 def is_widening(value: Expression) -> TypeGuard[Call]:

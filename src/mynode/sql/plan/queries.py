@@ -213,7 +213,7 @@ class FunctionRows(Frozen):
         arguments: the arguments of each function.
         is_numbered: whether the last column is the number of the row, from 1 (WITH ORDINALITY).
         runs_once: it is a volatile call in FROM that uses no outer row. As in PostgreSQL, a sub-query that is repeated
-            gets the rows of the first call again (`optimizer.keep_results`).
+            gets the rows of the first call again (`optimizer.paths.materialize`).
         count: the number of rows, if they are those of a long VALUES (`planning.plain_rows`).
     """
 
@@ -320,7 +320,7 @@ class Filter(_SameColumns):
 
     Attributes:
         kept: the filter runs again for each outer row, but over the same input rows. So these are kept in a hash table
-            by the values that the condition compares with the outer row (see `optimizer.keep_filtered`).
+            by the values that the condition compares with the outer row (see `optimizer.paths.hash_subplans`).
     """
 
     condition: Expression
@@ -410,7 +410,7 @@ class With(_SameColumns):
     """The rows of its input, whose `WithScan`s share the rows of one run of a query, as far as they read them.
 
     This is the only way in which a plan keeps rows for several readers: for a WITH query (`planning.with_uses`), and,
-    without a name, for a part of a loop that need not be repeated (`optimizer.keep_results`).
+    without a name, for a part of a loop that need not be repeated (`optimizer.paths.materialize`).
 
     Attributes:
         is_materialized: the query keeps all its rows and columns, whatever its scans need.

@@ -12,7 +12,7 @@ from collections.abc import Sequence
 from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import IS_FREE
-from mynode.sql.plan.effects import is_leakproof
+from mynode.sql.plan.effects import can_run_routines, is_leakproof
 from mynode.sql.plan.expressions import (
     Call,
     ColumnValue,
@@ -23,7 +23,6 @@ from mynode.sql.plan.expressions import (
     children,
     columns_in,
     is_steady,
-    walk,
     with_children,
 )
 from mynode.sql.plan.parts import nodes
@@ -52,7 +51,7 @@ def _computed_first(condition: Expression) -> list[Expression] | None:
     if not isinstance(condition, (Call, InList)):
         return [] if is_leakproof(condition) else None
     computed = [each for each in children(condition) if is_steady(each) and not is_leakproof(each)]
-    if any(_may_run_code(part) for each in computed for part in walk(each)):
+    if any(map(can_run_routines, computed)):
         return None
     rest = [Constant(None, each.type) if is_steady(each) else each for each in children(condition)]
     return computed if is_leakproof(with_children(condition, rest)) else None
@@ -61,13 +60,6 @@ def _computed_first(condition: Expression) -> list[Expression] | None:
 def guards_among(conditions: Sequence[Expression]) -> tuple[Expression, ...]:
     """Those that may protect the others from an error, as in `$1 <> '' AND id = $1::int`."""
     return tuple(filter(is_steady, conditions))
-
-
-def _may_run_code(part: Expression) -> bool:
-    """Whether it may reach a user's function, which could count its calls. A cast to a domain can, for example."""
-    if not isinstance(part, Call) or not part.function.takes_context:
-        return False
-    return part.function.routine is not None or (bool(part.arguments) and part.function.name != "current_setting")
 
 
 def _stored_columns(query: plan.QueryNode) -> set[PlanColumn]:

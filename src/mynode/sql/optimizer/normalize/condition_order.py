@@ -15,9 +15,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 
 from mynode.base.pausing import with_pauses
-from mynode.sql.functions.function import Failure
 from mynode.sql.functions.row_locks import IS_FREE
-from mynode.sql.plan.effects import can_fail_for_some_rows, is_leakproof, is_volatile
+from mynode.sql.plan.effects import can_fail, can_fail_for_some_rows, can_see_effects, is_leakproof, is_volatile
 from mynode.sql.plan.expressions import Call, Expression, Or, is_steady, walk
 
 
@@ -31,17 +30,11 @@ def in_order(conditions: Sequence[Expression]) -> Sequence[Expression]:
             first, second, last = [*first, *second, *last, part], [], []
         elif is_leakproof(part) and not isinstance(part, Or):
             first.append(part)
-        elif is_volatile(part) or (_asks_session(part) and any(map(is_volatile, last))):
+        elif is_volatile(part) or (can_see_effects(part) and any(map(is_volatile, last))):
             last.append(part)
         else:
             (last if can_fail_for_some_rows(part) and not is_steady(part) else second).append(part)
     return first + second + last
-
-
-def _asks_session(part: Expression) -> bool:
-    """Whether it may see what a volatile call has changed, as `current_setting` does."""
-    functions = (each.function for each in walk(part) if isinstance(each, Call))
-    return any(function.takes_context and function.failure is not Failure.NEVER for function in functions)
 
 
 def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression], bool]) -> Iterator[Expression]:
@@ -55,5 +48,4 @@ def early_parts(parts: Iterable[Expression], can_be_early: Callable[[Expression]
 
 
 def _is_quick(call: Call) -> bool:
-    function = call.function
-    return bool(function.inline) or function.failure in (Failure.NEVER, Failure.BY_LIKE_PATTERN) or is_steady(call)
+    return bool(call.function.inline) or is_steady(call) or not can_fail(call)

@@ -30,7 +30,7 @@ _FEW_ROWS: Final = 1_000
 
 
 @rule(plan.Apply, plan.LookupJoin, plan.Recursion)
-def keep_results(node: plan.QueryNode) -> plan.QueryNode:
+def materialize(node: plan.QueryNode) -> plan.QueryNode:
     match node:
         case plan.Apply() if outer_columns(node.subquery):
             return replace(node, subquery=_kept(_called_once(node.subquery)))

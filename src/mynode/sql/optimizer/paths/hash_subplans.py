@@ -11,7 +11,7 @@
                                                                           Filter: (b > 12)
 
 Before, `u` is read once for each row of `t`. After, its rows with `b > 12` are read once and kept by their `t_id`. This
-is the last resort, for sub-queries that no other rule could turn into a join or an index look-up.
+is the last resort, for sub-queries that the stages before could not turn into a join or an index look-up.
 
 If no condition is an equality, as in `u.b < t.a`, each outer row still tests all kept rows, but does not read them
 again.
@@ -28,7 +28,7 @@ from mynode.sql.plan.parts import outer_columns
 
 
 @rule(plan.Filter)
-def keep_filtered(node: plan.QueryNode) -> plan.QueryNode:
+def hash_subplans(node: plan.QueryNode) -> plan.QueryNode:
     if not isinstance(node, plan.Filter) or isinstance(node.input, plan.ValueRows):
         return node
     outer = outer_columns_of([node.condition])
