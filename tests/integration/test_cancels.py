@@ -57,3 +57,16 @@ async def test_a_cancel_names_the_statement_of_its_own_moment(nursery, autojump_
         function, *arguments = deferred.pop()
         function(*arguments)
         assert await running.result(5) == [1]
+
+
+async def test_repeated_signals_do_not_fill_the_inbox(nursery, autojump_clock):
+    async with users(nursery) as (cluster, (user, _, _)):
+        pid, node = await backend_of(cluster, user), cluster.nodes[user.node]
+        backend, before = node.registry.backends.by_pid[pid], len(node._front_inbox)
+        for _ in range(2):
+            running = await user.waits("SELECT 1 FROM pg_sleep(60)")
+            for _ in range(100):  # as `pg_terminate_backend` does for many rows, while rpc_front runs a batch
+                backend.cancel()
+                backend.roll_back()
+            assert len(node._front_inbox) <= before + 1
+            assert await running.result() == "57014"

@@ -89,6 +89,8 @@ class RpcFrontActor:
         self._slots: dict[Connection, dict[SessionId, Slot]] = {}
         self._startable: list[Slot] = []
         """Slots that may have become able to begin a statement."""
+        self._signals: set[tuple[Slot, int | None]] = set()
+        """The wake-ups, and the cancels with their statements, that were sent since the front took its messages."""
         self._count = session_count
         self._ending: list[trio.Event] = []
         """Of the `EndSessions` that wait for the last session to end."""
@@ -142,6 +144,7 @@ class RpcFrontActor:
         return [slot for slots in self._slots.values() for slot in slots.values()]
 
     def _handle_all(self, messages: list[FrontMessage], nursery: trio.Nursery) -> None:
+        self._signals.clear()
         for message in messages:
             self._handle(message, nursery)
 
@@ -259,11 +262,13 @@ class RpcFrontActor:
         post = self._inbox.post
 
         def wake() -> None:
-            post(WakeSession(connection, session_id))
+            if self._is_new_signal(slot):
+                post(WakeSession(connection, session_id))
 
         def cancel() -> None:
             """The request names the present statement, so that it cannot hit a later one."""
-            soon(post, Submit(connection, (CancelRequest(session_id, slot.newest),)))
+            if self._is_new_signal(slot, slot.newest):
+                soon(post, Submit(connection, (CancelRequest(session_id, slot.newest),)))
 
         soon = trio.lowlevel.current_trio_token().run_sync_soon
         session = self._make_session(session_id, connection, wake)
@@ -272,6 +277,12 @@ class RpcFrontActor:
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count.value += 1
         nursery.start_soon(run_session, slot.task, self._services)
+
+    def _is_new_signal(self, slot: Slot, cancelled: int | None = None) -> bool:
+        """A query can signal a session once for each of its rows, but the inbox has room only for a few messages."""
+        is_new = (slot, cancelled) not in self._signals
+        self._signals.add((slot, cancelled))
+        return is_new
 
     def _close(self, slot: Slot, why: MyNodeError) -> None:
         """Refuse the session's waiting statements, and end it once its running statement has its reply."""
