@@ -23,8 +23,7 @@ from mynode.values.types import Row
 type _Test = Callable[[Sequence[Row], ExecutionContext], list[int]]
 
 _MOST_HELD_BYTES: Final = 4 * MIB
-_NARROW: Final = 0.2
-"""A scan of the whole table is worth a budget of more than this share of its rows."""
+_RUNS_WITHOUT_TRYING: Final = 15
 
 
 class _OverBudgetError(Exception):
@@ -54,9 +53,18 @@ def _for_first_runs(first: Batches, runs: int, second: Batches) -> Batches:
 
 
 def _within_budget(first: Batches, budget: RowBudget, second: Batches) -> Batches:
-    """The first operator's rows are held back until it ends. If they are too many for that, it is not given up."""
+    """The first operator's rows are held back until it ends. If they are too many for that, it is not given up.
+
+    The same parameters would probably exceed the budget again, so their next runs take the second operator at once.
+    """
+    losing, runs_left = 0, 0
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
+        nonlocal losing, runs_left
+        if runs_left and hash(context.parameters) == losing:
+            runs_left -= 1
+            yield from second(context)
+            return
         held: list[list[Row]] = []
         held_bytes = 0
         with closing(batch for batch in first(context)) as batches:
@@ -70,6 +78,7 @@ def _within_budget(first: Batches, budget: RowBudget, second: Batches) -> Batche
                 if error.args[0] is not budget:
                     raise
                 held, rest = [], second(context)
+                losing, runs_left = hash(context.parameters), _RUNS_WITHOUT_TRYING
             finally:
                 context.kept.pop(budget, None)
             yield from held
@@ -91,17 +100,16 @@ def counted(scan: Batches, budget: RowBudget | None) -> Batches:
     return run
 
 
-def counting(test: _Test, budget: RowBudget, table_rows: float) -> _Test:
+def counting(test: _Test, budget: RowBudget) -> _Test:
     """The prefilter of a scan with a budget, against which the rows count that it drops.
 
-    Not for SKIP LOCKED at SERIALIZABLE, unless the budget shows that the other plan reads few rows. A worker had better
+    Not for SKIP LOCKED at SERIALIZABLE, if the other plan reads a whole table. A worker had better
     pass many finished jobs slowly than read the whole queue, and so conflict with every new job.
     """
-    is_other_narrow = budget.rows < _NARROW * table_rows
 
     def passing(rows: Sequence[Row], context: ExecutionContext) -> list[int]:
         found = test(rows, context)
-        if is_other_narrow or not context.transaction.notes.reads_exactly:
+        if not budget.spares_whole_table or not context.transaction.notes.reads_exactly:
             _spend(budget, len(rows) - len(found), context)
         return found
 

@@ -72,7 +72,7 @@ def scanned(node: Scan, rows: TableRows) -> Batches:
     """The operator of the scan."""
     scan, budget, logical = TableScan(node, rows), node.budget, node.origin
     if budget and isinstance(logical, plan.PathScan) and logical.fetches and scan.prefilter and scan.prefilter.test:
-        scan.prefilter.test = adaptive.counting(scan.prefilter.test, budget, logical.table_rows)
+        scan.prefilter.test = adaptive.counting(scan.prefilter.test, budget)
     return adaptive.counted(scan.operator(), budget)
 
 

@@ -77,10 +77,11 @@ _MATCHED: Final = 0.5
 """The share of rows that pass an EXISTS, or a NOT EXISTS."""
 _UNMATCHED: Final = 0.1
 """The least share of rows that pass a NOT EXISTS: hardly anybody asks for rows that cannot exist."""
-_ROWS_PER_VALUE: Final = 10
-"""Rows that share a value of a column that is not unique, in a large table; also rows per group."""
+_ROWS_PER_GROUP: Final = 10
+_GUESSED_VALUES: Final = 200
+"""The distinct values of a column that is not unique. It is low, so that two such columns are not joined early."""
 _FEWEST_VALUES: Final = 1 / _EQUAL
-"""The number of distinct values in a non-unique column of a small table."""
+"""Those of a computed value."""
 
 
 @memoized
@@ -124,7 +125,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.FirstOfEach():
             return _groups(node.keys, node.input, 1)
         case plan.Aggregation():
-            return max(1, _groups(node.keys, node.input, _ROWS_PER_VALUE)) if node.keys else 1
+            return max(1, _groups(node.keys, node.input, _ROWS_PER_GROUP)) if node.keys else 1
         case plan.HashJoin() | plan.LookupJoin() if node.rows is not None:
             return node.rows
         case plan.Join():
@@ -496,4 +497,4 @@ def values_in_table(scan: plan.Scan, ordinal: int) -> float:
     column = known_column(scan, ordinal)
     if column is not None:
         return max(1, column.statistics.values.distinct)
-    return min(rows, max(rows / _ROWS_PER_VALUE, _FEWEST_VALUES))
+    return min(rows, _GUESSED_VALUES)

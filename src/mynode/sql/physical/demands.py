@@ -68,6 +68,8 @@ def demands_below(node: plan.QueryNode, demand: Demand) -> Iterable[tuple[plan.Q
             first = Demand(first.is_whole, _through(node, demand.first_batch), demand.is_filtered)
             if _needs_one_row(node):
                 second = Demand(second.is_whole, _ONE_ROW)
+            elif isinstance(node, plan.LookupJoin):  # One left row may have all the wanted partners.
+                second = Demand(second.is_whole, demand.first_batch, demand.is_filtered)
     if demand.looked_at is not None and (looked_at := _looked_at_below(node, demand.looked_at)) is not None:
         first = replace(first, looked_at=looked_at)
         if isinstance(node, (plan.HashJoin, plan.LookupJoin)):

@@ -44,6 +44,7 @@ from mynode.sql.plan.parts import (
     expressions,
     locks_for_each_row,
     looked_up,
+    nodes,
     outer_columns,
 )
 
@@ -95,7 +96,8 @@ class Lowering:
                 waiting += demands_below(node, own)
                 if isinstance(node, plan.Adaptive) and not node.counts_runs:
                     counting = map(id, (node, *counted_scans(node.left)))
-                    self._budgets.update(dict.fromkeys(counting, physical.RowBudget(node.budget)))
+                    is_wide = any(isinstance(each, plan.PathScan) and not each.path for each in nodes(node.right))
+                    self._budgets.update(dict.fromkeys(counting, physical.RowBudget(node.budget, is_wide)))
             ends.append(len(waiting))
         self.is_deep |= len(waiting) > _MANY_OPERATORS
         for at in reversed(range(len(waiting))):

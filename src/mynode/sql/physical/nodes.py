@@ -103,9 +103,14 @@ class Prefilter(Frozen):
 
 
 class RowBudget(Frozen, eq=False):
-    """How many rows some scans may read together before the `Adaptive` above them gives them up."""
+    """How many rows some scans may read together before the `Adaptive` above them gives them up.
+
+    Attributes:
+        spares_whole_table: the plan that then runs reads all of a table.
+    """
 
     rows: int
+    spares_whole_table: bool
 
 
 class Scan(TableAccess):

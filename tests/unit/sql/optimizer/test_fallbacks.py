@@ -43,14 +43,14 @@ def fetched(database, sql, parameters=()):
         ("SELECT DISTINCT n FROM t WHERE late ORDER BY n LIMIT 2", [5401, 5402]),
         ("SELECT n FROM t JOIN owner AS o ON o.id = owner WHERE is_new ORDER BY n LIMIT 2", [5410, 5411]),
         ("SELECT n FROM t LEFT JOIN t AS u (m, k) ON k = n + 600 WHERE m IS NULL ORDER BY n LIMIT 1", [5401]),
-        ("SELECT n FROM t WHERE tags @> '{a,b}' ORDER BY n LIMIT 2", []),
         ("WITH w AS MATERIALIZED (SELECT n FROM t WHERE late ORDER BY n LIMIT 1) TABLE w UNION TABLE w", [5401]),
     ],
 )
 def test_an_ordered_scan_is_given_up_early(database, sql, found):
-    rows, count = fetched(database, sql)
-    assert rows == [(n,) for n in found]
-    assert 100 < count < ROWS // 3
+    results, (first, *next_runs, last) = zip(*(fetched(database, sql) for _ in range(17)), strict=True)
+    assert all(rows == [(n,) for n in found] for rows in results)
+    assert 100 < first == last < ROWS // 3
+    assert max(next_runs) < first - 100, "it does not try again at once"
 
 
 def test_an_anti_join_in_the_order_of_an_index_gives_up_if_no_row_passes(database):

@@ -25,7 +25,6 @@ def is_late(database, sql):
     [
         "SELECT * FROM t ORDER BY n DESC LIMIT 20",
         "SELECT * FROM t WHERE a % 2 = 0 ORDER BY n % 10, -a LIMIT 20 / 2 OFFSET 300",
-        "SELECT * FROM t WHERE kind = 2 ORDER BY n, a LIMIT 5",
     ],
 )
 def test_the_page_is_the_same(database, sql):

@@ -81,7 +81,7 @@ def _of_labels(keys: Sequence[Expression], condition: Call) -> Iterator[Comparis
 
 def _listed(key: Expression, values: Sequence[Expression], condition: Call) -> Iterator[Comparison]:
     if possible := tuple(each for each in values if each != Constant(None, key.type)):
-        yield Comparison(key, "IN", possible, condition)
+        yield Comparison(key, "IN" if len(possible) != 1 else "=", possible, condition)
 
 
 def _if_passing(label: Constant, key: Expression, condition: Call) -> Expression:

@@ -35,7 +35,7 @@ from mynode.sql.optimizer.rewriting import tops_of
 from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
 from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.estimates import Estimate
-from mynode.sql.plan.expressions import Call, Constant, Expression, columns_in, conjuncts, walk
+from mynode.sql.plan.expressions import Call, Constant, Expression, Window, columns_in, conjuncts, walk
 from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, Knowledge, PageTest
 from mynode.sql.plan.parts import (
     below_filter,
@@ -75,6 +75,8 @@ _TRIED: Final = 0.3
 """Likewise in a join without keys, where the errors of two estimates multiply."""
 _SORTED: Final = 0.5
 """Sorting one row among others, or merging it. Half of that if only the first rows are kept."""
+_WINDOWED: Final = 1.0
+"""Computing the window functions of one row."""
 _SEEK: Final = 3.0
 """Searching for each further key of a list, also if there is no such row."""
 _FREE_SEEKS: Final = 16
@@ -96,7 +98,7 @@ _LOCKED: Final = 10_000.0
 """Taking a lock in order to test a row. Other sessions may have to wait for it."""
 
 _WHOLE_TABLE: Final = 3_000.0
-_NOTED: Final = 0.2
+_NOTED: Final = 0.05
 """Having a whole table in the read set: once, and for each of its rows."""
 _WRITERS: Final = 3
 """The read set of rows to change or lock counts so many times, because such a transaction can always conflict."""
@@ -104,6 +106,8 @@ _WRITERS: Final = 3
 _VECTOR_GAIN: Final = 4
 """Beyond `plan.UNKNOWN_ROWS` rows, scans, tests, hash tables and sorts run on vectors, and cost so much less."""
 _FEW_LOOKUPS: Final = 200
+_NARROW: Final = 0.2
+"""For more look-ups, or a larger share of a table, noting the keys takes longer than the scan itself."""
 _COSTLY_SIDE: Final = 5_000
 _FAR_MORE: Final = 4
 
@@ -159,6 +163,10 @@ def cost_of(node: plan.QueryNode) -> Cost:
         case plan.Aggregation():
             below = cost_of(node.input)
             return below.then(_bulk(below.rows) * _HASHED, rows)
+        case plan.Windowed():  # It has no vectors, and may have to hold all rows before it returns one.
+            below = cost_of(node.input)
+            step = below.plus if node.calls[0].window != Window((), ()) else below.then
+            return step(below.rows * _WINDOWED, rows)
         case plan.Distinct() | plan.FirstOfEach():
             below = cost_of(node.input)
             return below.plus(RUN + _bulk(below.rows) * _HASHED, rows)
@@ -207,7 +215,10 @@ def _cost_of_read_set(scan: plan.PathScan, rows: float) -> float:
 
 def _cost_of_rows(scan: plan.PathScan, rows: float, *, is_known: bool) -> float:
     if scan.fetches or scan.search is not None:
-        return rows * _FETCHED
+        # A scan that leads to many rows of a large table reads the table instead, and keeps its own read set.
+        may_change = is_known and scan.table_rows > plan.UNKNOWN_ROWS and rows < _NARROW * scan.table_rows
+        may_change &= not (scan.is_ordered or scan.key or scan.search or scan.table.partitioning)
+        return min(rows * _FETCHED, _bulk(scan.table_rows) * _READ if may_change else inf)
     if not is_known:
         return rows * (_READ_BLINDLY + _READ * (scan.path is not None and not scan.path.is_primary))
     if scan.key is not None and scan.is_locked:
@@ -307,6 +318,12 @@ def _apply_cost(left: Cost, node: plan.Apply) -> Cost:
     if outer_columns(node.subquery):
         return left.plus(left.rows * (_ASKED + each + _LOCKED * locks_for_each_row(node)), left.rows)
     return Cost(left.startup + each, left.total + each + left.rows * _ASKED, left.rows)
+
+
+def work_of(node: plan.QueryNode) -> float:
+    """The total cost of a plan without the read set of its scans."""
+    scans = (each for each in table_scans(node) if isinstance(each, plan.PathScan))
+    return cost_of(node).total - sum(_scan_costs(each)[2] for each in scans)
 
 
 def can_batch(scan: plan.PathScan) -> bool:

@@ -17,7 +17,7 @@ from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.paths.costs import RUN, cost_of
+from mynode.sql.optimizer.paths.costs import RUN, cost_of, work_of
 from mynode.sql.optimizer.paths.plans import most_rows, with_only
 from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import Expression, conjunction
@@ -41,7 +41,7 @@ def with_sort(hopeful: plan.Limit | plan.TiedLimit, usual: plan.Limit | plan.Tie
     if plan_is_volatile(hopeful) or outer_columns(hopeful):
         return hopeful
     rows = sum(estimated_rows(scan) * runs for scan, runs in _scans_and_runs(hopeful))
-    if (budget := max(_LEAST_ROWS, round(price / worst * rows))) >= rows:
+    if (budget := max(_LEAST_ROWS, round(work_of(usual) / work_of(hopeful.input) * rows))) >= rows:
         return hopeful
     return _adaptive(hopeful, usual, budget)
 
@@ -54,7 +54,7 @@ def with_hash_table(lookup: plan.QueryNode, whole: plan.QueryNode, conditions: S
     condition = conjunction(tuple(conditions))
     if condition is None or not looked_up(condition)[0] or plan_is_volatile(whole) or outer_columns(whole):
         return lookup
-    runs = max(_LEAST_RUNS, round(cost_of(whole).total / max(RUN, cost_of(lookup).total)))
+    runs = max(_LEAST_RUNS, round(work_of(whole) / max(RUN, work_of(lookup))))
     return _adaptive(lookup, plan.Filter(whole, condition, kept=True), runs, counts_runs=True)
 
 

@@ -11,7 +11,17 @@ from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.normalize.fold_constants import folded
-from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn, SortKey, columns_of, is_volatile
+from mynode.sql.optimizer.single_rows import is_unique
+from mynode.sql.plan.expressions import (
+    Call,
+    Constant,
+    Expression,
+    PlanColumn,
+    SortKey,
+    columns_of,
+    is_nullable,
+    is_volatile,
+)
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, NUMERIC, SHORT_TYPES
 
@@ -42,6 +52,8 @@ class Cut(Frozen):
 
     def of(self, rows: plan.QueryNode) -> plan.Limit | plan.TiedLimit:
         """The wanted rows of a plan. If that ends with a sort, the sort keeps no others."""
+        if self.ties and is_unique(rows, {each for each in self.ties if not is_nullable(each)}):
+            return Cut(self.limit, self.offset).of(rows)
         if isinstance(rows, plan.Sort) and self.limit is not None and self._can_shorten(rows):
             rows = replace(rows, first=(self.limit, self.offset), has_ties=bool(self.ties))
         if self.ties:

@@ -6,7 +6,7 @@
 | projection, sub-query, barrier | the whole goal, because they return one row for each of its rows |
 | filter, DISTINCT | the order and the fraction |
 | UNION ALL | the order, and the cut without its offset. The branches are then merged. |
-| window functions | the rows that they look at (`windows`) |
+| window functions | the rows that they look at (`windows`); a total over all rows is computed apart |
 | grouping | for the first groups, the rows of the first keys; for `min` or `max`, the first row in that order |
 """
 
@@ -24,7 +24,7 @@ from mynode.sql.optimizer.normalize.push_down_filters import filtered
 from mynode.sql.optimizer.paths.goals import ALL_ROWS, ONE, Cut, Firsts, Goal, Order
 from mynode.sql.optimizer.paths.plans import sorts_first, with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations
-from mynode.sql.optimizer.paths.windows import goal_for_first_rows, goal_for_ranks
+from mynode.sql.optimizer.paths.windows import as_aggregates, goal_for_first_rows, goal_for_ranks
 from mynode.sql.optimizer.rewriting import change_inputs, replaced, would_swell
 from mynode.sql.plan.effects import is_volatile, plan_is_volatile
 from mynode.sql.plan.expressions import (
@@ -91,6 +91,8 @@ class Step(Relation):
                 yield from self._united(node, goal)
             case plan.Aggregation() if goal.cut is not None:
                 yield from self._first_groups(node, goal.order, goal.cut)
+            case plan.Windowed() if goal.cut is not None:
+                yield from self._with_totals(node, goal)
             case _ if goal.cut is not None:
                 pass
             case plan.Filter():
@@ -135,11 +137,11 @@ class Step(Relation):
 
     def _united(self, node: plan.SetOperation, goal: Goal) -> Iterator[plan.QueryNode]:
         start = goal.cut and goal.cut.from_start()
-        if (goal.cut and not start) or not all(isinstance(value, ColumnValue) for value in goal.values()):
+        of_sides = Goal(goal.order, start, goal.fraction)
+        if (goal.cut and not start) or not all(isinstance(value, ColumnValue) for value in of_sides.values()):
             return
         if goal.order and goal.cut is None and goal.fraction == 1:  # One sort beats several and a merge.
             return
-        of_sides = Goal(goal.order, start, goal.fraction)
         left, right = (
             self._exactly(
                 side, of_sides.mapped(partial(replaced, columns=node.columns, by=list(map(ColumnValue, side.columns))))
@@ -165,6 +167,13 @@ class Step(Relation):
                 )
                 groups = replace(node, input=rows)
                 yield cut.of(plan.Sort(groups, order) if order else groups)
+
+    def _with_totals(self, node: plan.Windowed, goal: Goal) -> Iterator[plan.QueryNode]:
+        """`count(*) OVER ()` is the same for all rows, so the cut rows can be joined with a plain aggregate."""
+        calls = as_aggregates(node)
+        if calls is not None and goal.columns.isdisjoint(node.results) and not plan_is_volatile(node):
+            totals = self._relations.of(plan.Aggregation(node.input, (), calls, node.results)).best()
+            yield plan.HashJoin(plan.JoinKind.INNER, self._plan(node.input, goal), totals, None)
 
     def _extremes(self, node: plan.Aggregation) -> Iterator[plan.QueryNode]:
         """Each `min` or `max` of the first row in its order. The aggregates stay, to return NULL if there is no row."""

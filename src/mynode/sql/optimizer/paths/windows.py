@@ -18,7 +18,18 @@ from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.paths.goals import ALL_ROWS, ONE, Cut, Firsts, Goal, first_rows
 from mynode.sql.plan.effects import is_widening
-from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, ParameterValue, WindowCall, conjuncts
+from mynode.sql.plan.expressions import (
+    DEFAULT_FRAME,
+    AggregateCall,
+    Call,
+    ColumnValue,
+    Constant,
+    Expression,
+    ParameterValue,
+    Window,
+    WindowCall,
+    conjuncts,
+)
 from mynode.sql.syntax.ast.windows import FrameEdge, FrameMode
 from mynode.values.types import BIGINT, INTEGERS
 
@@ -61,6 +72,17 @@ def goal_for_ranks(node: plan.Windowed, condition: Expression) -> Goal:
             keys = tuple(key.value for key in window.order)
             return Goal(cut=Cut(first_rows(most, _ZERO), ties=keys, is_dense=name == "dense_rank"))
     return ALL_ROWS
+
+
+def as_aggregates(node: plan.Windowed) -> tuple[AggregateCall, ...] | None:
+    """The calls as plain aggregates; None unless each is over all rows, and their order does not matter."""
+    calls = [
+        AggregateCall(call.function, next(iter(call.arguments), None), distinct=False, filter=call.filter)
+        for call in node.calls
+        if isinstance(call.function, Aggregate) and call.function.merge is not None and len(call.arguments) < 2
+        if call.window == Window((), ()) and call.frame == DEFAULT_FRAME
+    ]
+    return tuple(calls) if len(calls) == len(node.calls) else None
 
 
 def _without_errors(count: Expression) -> Expression | None:
