@@ -3,7 +3,7 @@
 python benches/sql_against_sqlite.py [ROWS]    ROWS of the table that is grouped, 1,000,000 unless said otherwise
 
 Prints seconds of CPU, the best of three runs, and their ratio to sqlite3's. Answers are compared.
-MyNode keeps the decoded rows of tables that are scanned repeatedly; the column "first" shows runs without them.
+MyNode keeps the decoded rows and columns of tables that are scanned repeatedly; the column "first" shows runs without them.
 """
 
 from __future__ import annotations
@@ -16,7 +16,9 @@ from collections.abc import Callable, Iterable
 from datetime import UTC, datetime
 from time import process_time
 from typing import Any, Final
+from unittest.mock import patch
 
+from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
@@ -34,6 +36,7 @@ _TABLES: Final = (
     "CREATE TABLE big (id INTEGER PRIMARY KEY, k INTEGER NOT NULL, v INTEGER NOT NULL)",
     "CREATE TABLE a (id INTEGER PRIMARY KEY, n INTEGER NOT NULL, v INTEGER NOT NULL)",
     "CREATE TABLE b (id INTEGER PRIMARY KEY, a_n INTEGER NOT NULL, v INTEGER NOT NULL)",
+    "CREATE TABLE wide (id INTEGER PRIMARY KEY, k INTEGER NOT NULL, v INTEGER NOT NULL, note TEXT NOT NULL)",
 )
 _QUERIES: Final = {
     "group by, 1,000 groups": "SELECT k, count(*), sum(v) FROM big GROUP BY k",
@@ -44,6 +47,7 @@ _QUERIES: Final = {
     "sort": "SELECT id, v FROM big ORDER BY v, id",
     "window": "SELECT id, row_number() OVER w, sum(v) OVER w FROM big WINDOW w AS (PARTITION BY k ORDER BY v, id)",
     "filter": "SELECT id, v FROM big WHERE k < 50 AND v % 2 = 0",
+    "filter, wide rows": "SELECT * FROM wide WHERE k = 7",
     "filter and sum": "SELECT sum(v) FROM big WHERE k < 500 AND v % 2 = 0",
     "hash join, all x 100,000": "SELECT count(*), sum(a.v + big.v) FROM big JOIN a ON a.n = big.k * 100",
     "hash join 100,000 x 100,000": "SELECT count(*), sum(a.v + b.v) FROM a JOIN b ON b.a_n = a.n",
@@ -94,13 +98,15 @@ def main(big_rows: int) -> None:
         "big": [(place, numbers.randrange(1_000), numbers.randrange(1_000)) for place in range(big_rows)],
         "a": [(place, place * 7 % _JOINED, numbers.randrange(100)) for place in range(_JOINED)],
         "b": [(place, numbers.randrange(_JOINED), numbers.randrange(100)) for place in range(_JOINED)],
+        "wide": [(place, place % 1_000, 0, numbers.randbytes(128).hex()) for place in range(_JOINED)],
     }
     database, other = Database(), sqlite3.connect(":memory:")
     for create, (name, rows) in zip(_TABLES, tables.items(), strict=True):
         database.create(create)
         database.load(name, rows)
         other.execute(create)
-        other.executemany(f"INSERT INTO {name} VALUES (?, ?, ?)", rows)
+        other.executemany(f"INSERT INTO {name} VALUES ({', '.join('?' * len(rows[0]))})", rows)
+    database.create("ANALYZE wide")
     print(f"{'':32} {'sqlite3 s':>10} {'MyNode s':>10} {'times':>7} {'first s':>10} {'times':>7}")  # noqa: T201
     for name, sql in _QUERIES.items():
         _report(name, database, lambda sql=sql: database.rows(sql), lambda sql=sql: other.execute(sql).fetchall())
@@ -125,7 +131,8 @@ def _report(name: str, database: Database, ours: Callable[[], list[Any]], theirs
 def _first_seconds(database: Database, run: Callable[[], object]) -> float:
     for leaf, _, _ in database.view.tree.leaves(b"", None):
         leaf.decoded = 0
-    return _seconds(run)
+    with patch.object(COLUMN_CACHE, "_entries", {}):
+        return _seconds(run)
 
 
 def _seconds(run: Callable[[], object]) -> float:

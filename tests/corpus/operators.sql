@@ -60,3 +60,48 @@ SELECT count(*) FROM baskets b JOIN regions r ON r.id + 1 = ANY (b.product_ids) 
 UPDATE invoices SET reminders = reminders + 1 RETURNING id;
 -- answer: 500 rows, 000ac4ea
 -- budget: 1100
+
+-- EXCEPT on vectors
+SELECT count(*) FROM (SELECT id FROM orders EXCEPT SELECT order_id FROM items) s;
+-- answer: 1 rows, 60fa85fd
+-- budget: 64000
+
+-- OFFSET on vectors
+SELECT count(*) FROM (SELECT id FROM orders WHERE total > 5 OFFSET 0) s;
+-- answer: 1 rows, e3509870
+-- budget: 24000
+
+-- full join on vectors
+SELECT count(*) FROM orders o FULL JOIN items i ON i.order_id = o.id;
+-- answer: 1 rows, f0aa2da9
+-- budget: 64000
+
+-- sorted groups on vectors
+SELECT shop, percentile_disc(0.5) WITHIN GROUP (ORDER BY total) FROM orders GROUP BY shop;
+-- answer: 30 rows, 1587f9ed
+-- budget: 24000
+
+-- repeats before sorted groups
+SELECT shop, count(*), array_agg(DISTINCT status) FROM orders GROUP BY shop;
+-- answer: 30 rows, 59abfdf9
+-- budget: 24000
+
+-- times on vectors
+SELECT date_trunc('month', placed), sum(total) FROM orders GROUP BY 1;
+-- answer: 17 rows, 7f928643
+-- budget: 24000
+
+-- floats on vectors
+SELECT shop, sum(total * 1.5::float8)::bigint FROM orders GROUP BY shop;
+-- answer: 30 rows, 4aa8c1e6
+-- budget: 24000
+
+-- documents on vectors
+SELECT count(*) FROM jobs WHERE data ->> 'queue' LIKE '%q1%';
+-- answer: 1 rows, 4e3e983a
+-- budget: 8100
+
+-- whole table on vectors for each outer row
+SELECT g, (SELECT count(*) FROM orders WHERE total < g * 10) FROM generate_series(1, 10) g;
+-- answer: 10 rows, e09b8b3e
+-- budget: 240000
