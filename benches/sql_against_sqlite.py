@@ -3,7 +3,7 @@
 python benches/sql_against_sqlite.py [ROWS]    ROWS of the table that is grouped, 1,000,000 unless said otherwise
 
 Prints seconds of CPU, the best of three runs, and their ratio to sqlite3's. Answers are compared.
-MyNode keeps the decoded rows and columns of tables that are scanned repeatedly; the column "first" shows runs without them.
+MyNode keeps what it has decoded of tables that are scanned repeatedly; the column "first" shows runs without that.
 """
 
 from __future__ import annotations

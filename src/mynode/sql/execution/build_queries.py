@@ -7,7 +7,7 @@ functions over batches (see `compiler`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
-from functools import cache, partial
+from functools import cache
 from typing import Final, assert_never
 
 from mynode.base.invariant import unreachable
@@ -26,7 +26,6 @@ from mynode.sql.execution import (
     kept_filter,
     lookups,
     merge,
-    nested_loops,
     numbered_rows,
     operators,
     recursion,
@@ -40,9 +39,7 @@ from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, Source
 from mynode.sql.execution.joins import (
     JoinSide,
-    Match,
     hash_joined,
-    if_many_pairs,
     inner_match,
     lookup_joined,
     tested_match,
@@ -157,14 +154,8 @@ class QueryBuilder:
                 return dependent_join.dependent_join(node, built[node.input], built[node.subquery])
             case physical.InitPlan():
                 return dependent_join.on_demand(node, built[node.input], built[node.result])
-            case physical.With(query=physical.ToRows() as query, keeps_vectors=True):
-                offer = cache(lambda: vectors.with_query(node.key, query, self))
-                return with_queries.offering(node.key, offer, built[node.input])
             case physical.With():
-                kept = with_queries.WithQuery(
-                    node.query.columns, with_queries.shared(built[node.query], node.key, node.run_id)
-                )
-                return with_queries.offering(node.key, lambda: kept, built[node.input], node.run_id)
+                return with_queries.offering(node, built[node.query], built[node.input])
             case physical.WithScan():
                 return with_queries.scanned(node)
             case physical.Materialize():
@@ -252,12 +243,10 @@ def _aggregate(node: physical.Aggregate, source: Batches) -> Batches:
         grouping.GroupKey(Compiler(columns).groups(each), Compiler(columns).accumulate(each, calls))
         for each in ((own_keys, *node.more_keys) if own_keys else ())
     ]
-    if_many = None
-    if node.spills_to is not None:
-        most, sorted_grouping = node.spills_to
-        if_many = grouping.IfMany(most, cache(lambda: vectors.aggregating_rows(node, sorted_grouping())))
+    spills_to = node.spills_to
+    by_sorting = None if spills_to is None else cache(lambda: vectors.aggregating_rows(node, spills_to()))
     steps = [_aggregate_step(call, columns) for call in calls]
-    return grouping.grouped(source, keys, steps, _groups_without_rows(own_keys, node.more_keys), if_many)
+    return grouping.grouped(source, keys, steps, _groups_without_rows(own_keys, node.more_keys), by_sorting)
 
 
 def _groups_without_rows(first_keys: Sequence[Expression], more_keys: Sequence[Sequence[Expression]]) -> list[Row]:
@@ -287,16 +276,14 @@ def _hash_join(node: physical.HashJoin, left: Batches, right: Batches) -> Batche
         key_of = Compiler(columns).join_keys([pair[ordinal] for pair in node.keys]) if node.keys else None
         return JoinSide(rows, len(columns), key_of, node.keeps_table and ordinal == 1, are_short, node.left_goes_first)
 
-    def matching(condition: Expression | None) -> Match:
-        own, other = node.left.columns, node.right.columns
-        if node.kind is plan.JoinKind.INNER:
-            whole = conjunction(tuple(part for part in (condition, node.filter) if part is not None))
-            return inner_match(Compiler(own, other).pairs(whole, node.values, short_keys=are_short))
+    own, other, condition = node.left.columns, node.right.columns, node.condition
+    if node.kind is plan.JoinKind.INNER:
+        whole = conjunction(tuple(part for part in (condition, node.filter) if part is not None))
+        match = inner_match(Compiler(own, other).pairs(whole, node.values, short_keys=are_short))
+    else:
         pairs = (*own, *other) if node.kind in plan.ONE_SIDED else node.columns
-        return tested_match(node.kind, len(other), None if condition is None else Compiler(pairs).rows(condition, None))
-
-    match = plain = matching(node.condition)
-    if not node.keys and node.condition is not None and node.kind is not plan.JoinKind.FULL:
-        match = if_many_pairs(cache(lambda: nested_loops.matching(node, plain, partial(matching, None))), plain)
-    sides = side(left, node.left.columns, 0), side(right, node.right.columns, 1)
+        match = tested_match(
+            node.kind, len(other), None if condition is None else Compiler(pairs).rows(condition, None)
+        )
+    sides = side(left, own, 0), side(right, other, 1)
     return hash_joined(*sides, node.kind, match, only_keys=node.condition is None and node.kind in plan.ONE_SIDED)

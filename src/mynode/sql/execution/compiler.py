@@ -240,12 +240,6 @@ class Compiler:
         loops = f"for r, partners in {found} if partners for o in partners{test}"
         return self._source.function(f"def f(found, c):\n p = c.parameters\n return [{row} {loops}]")
 
-    def partners(self, condition: Expression) -> Callable[[Row, Sequence[Row], Context], list[Row]]:
-        """Of some partners of a row, those for which the condition is TRUE."""
-        test = self._source.test(condition, True)
-        loop = f"for o in {self._source.batch(test)} if {test}"
-        return self._source.function(f"def f(r, rows, c):\n p = c.parameters\n return [o {loop}]")
-
     def sort_keys(self, value: Expression, nulls_are: int) -> KeysFunction:
         """The sort key of each row. NULLs sort first if `nulls_are` is -1, and last if it is 1."""
         if not is_comparable(value.type):

@@ -14,7 +14,7 @@ With many rows, the second kind usually sorts them instead (`vectors.sorted_grou
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Collection, Iterable, Iterator, Sequence
+from collections.abc import Callable, Collection, Iterator, Sequence
 from contextlib import closing
 from itertools import chain, compress, islice
 from operator import call
@@ -26,6 +26,7 @@ from mynode.base.limits import MIB, ROWS_PER_BATCH
 from mynode.base.pausing import empty, pause_if_due, pause_to_clean_up, with_pauses
 from mynode.sql.execution.compiler import Accumulate, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, Memory, in_batches, popped
+from mynode.sql.execution.joins import Joining
 from mynode.sql.execution.partitions import Answering, Entry, Partitions, SpilledTable
 from mynode.sql.execution.sort import SortPass, in_order
 from mynode.sql.execution.spool import Spool
@@ -78,13 +79,6 @@ class GroupKey(Frozen):
 
     part: Callable[[Sequence[Row], ExecutionContext], dict[Row, list[Row]]]
     accumulate: Accumulate | None
-
-
-class IfMany(Frozen):
-    """Another operator for the same groups, which is faster for an input with more than so many rows."""
-
-    rows: float
-    operator: Callable[[], Callable[[Iterable[list[Row]], ExecutionContext], Iterator[list[Row]]]]
 
 
 _Part: TypeAlias = tuple[Row, list[Row]]
@@ -307,7 +301,7 @@ def grouped(
     keys: Sequence[GroupKey],
     steps: Sequence[AggregateStep],
     always: Sequence[Row],
-    if_many: IfMany | None,
+    by_sorting: Callable[[], Joining] | None,
 ) -> Batches:
     """One row for each group: its key, then the results of the aggregates. Without a key, all rows are one group.
 
@@ -316,16 +310,17 @@ def grouped(
     Args:
         keys: several if the rows are grouped in several ways. Their groups must have different keys.
         always: the keys of groups that exist even without rows.
+        by_sorting: for aggregates that collect values: finds the same groups if the input is too large for memory.
     """
     if not keys and not any(step.order or step.distinct for step in steps):
         return _totals(source, steps)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         batches = source(context)
-        if if_many is not None:
-            batches, are_many = _looked_at(batches, if_many.rows)
-            if are_many:
-                yield from if_many.operator()(batches, context)
+        if by_sorting is not None:
+            batches, must_spill = _looked_at(batches, context.memory)
+            if must_spill:
+                yield from by_sorting()(batches, context)
                 return
         groups = _Groups(keys, steps, context)
         try:
@@ -340,15 +335,14 @@ def grouped(
     return run
 
 
-def _looked_at(batches: Iterator[list[Row]], many: float) -> tuple[Iterator[list[Row]], bool]:
-    """The same batches, and whether they begin with many rows: over ten times `many`, or over `many` large ones."""
+def _looked_at(batches: Iterator[list[Row]], memory: Memory) -> tuple[Iterator[list[Row]], bool]:
+    """The same batches, and whether they take too much memory to collect their values."""
     first: list[list[Row]] = []
-    count = size_bytes = 0
+    size_bytes = 0
     for batch in batches:
-        count, size_bytes = count + len(batch), size_bytes + (estimated_bytes(batch) if first else 0)
         first.append(batch)
-        if count > 10 * many or size_bytes > _SEEN_BYTES:
-            return chain(popped(first), batches), count > many
+        if (size_bytes := size_bytes + estimated_bytes(batch)) > _SEEN_BYTES or memory.must_spill(size_bytes):
+            return chain(popped(first), batches), True
     return iter(first), False
 
 

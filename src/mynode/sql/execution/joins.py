@@ -30,8 +30,6 @@ from mynode.sql.plan import ONE_SIDED, JoinKind
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
-MANY_PAIRED_ROWS: Final = 16
-"""With fewer rows on one of its sides, a join without keys gains nothing from `nested_loops`."""
 _ALL: Final[Row] = ()
 _FEW_PARTNERS: Final = 8
 """With so many partners for each row, the pairs of a batch are built in less than a millisecond."""
@@ -265,11 +263,6 @@ def hash_joined(left: JoinSide, right: JoinSide, kind: JoinKind, match: Match, *
                 table.close()
 
     return run
-
-
-def if_many_pairs(for_many: Callable[[], Match], plain: Match) -> Match:
-    """For a join without keys."""
-    return lambda batch, context: (for_many() if batch.most >= MANY_PAIRED_ROWS else plain)(batch, context)
 
 
 def tested_match(kind: JoinKind, right_width: int, test: RowsFunction | None) -> Match:

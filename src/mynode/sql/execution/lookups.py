@@ -28,7 +28,7 @@ from mynode.sql.execution.analyze import measure_of
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.joins import Joining, Probed, inner_match, tested_match
-from mynode.sql.execution.key_ranges import key_range, rows_in
+from mynode.sql.execution.key_ranges import rows_in
 from mynode.sql.execution.scan import TableScan, existing, rechecked
 from mynode.sql.physical.nodes import BatchedLookups, HashInstead, NestedLoop, Reads, Scan
 from mynode.sql.plan.expressions import PlanColumn
@@ -71,19 +71,15 @@ def adaptive(
 
 def lookup_ranges(hashed: HashInstead, columns: Sequence[PlanColumn]) -> RangesFor:
     """For left rows with these columns."""
-    if isinstance(hashed.access, plan.KeyRange):
-        given, limits = key_range(hashed.path, hashed.access)
-    else:
-        encode = hashed.path.encoder()
-        given, limits = list(hashed.access.keys[0]), lambda key: (low := encode(key), low + ABOVE)
-    outer_keys = Compiler(columns).rows(None, given)
+    outer_keys = Compiler(columns).rows(None, [key for key, _ in hashed.matching.keys])
+    encode = hashed.path.encoder()
 
     def ranges(batches: Iterable[list[Row]], context: ExecutionContext) -> Iterator[KeyLimits]:
         seen: set[Row] = set()
         for rows in batches:
             new = [key for key in dict.fromkeys(outer_keys(rows, context)) if key not in seen and None not in key]
             seen.update(new)
-            yield from ((low, high) for low, high in map(limits, new) if low < high)
+            yield from ((low, low + ABOVE) for low in map(encode, new))
 
     return ranges
 

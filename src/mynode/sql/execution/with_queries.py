@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterator
+from collections.abc import Iterator
 from dataclasses import dataclass
 from operator import itemgetter
 from typing import Any
@@ -13,10 +13,9 @@ from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
-from mynode.sql.execution.context import Batches, ExecutionContext, Memory
+from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.execution.spool import Spool
 from mynode.sql.physical import nodes as physical
-from mynode.sql.plan.expressions import PlanColumn
 from mynode.values.types import Row, Value
 
 
@@ -28,7 +27,7 @@ class _Start:
 
 
 @dataclass(slots=True)
-class _Run[T]:
+class _Run:
     """One run of the query, which its readers share.
 
     Attributes:
@@ -38,8 +37,8 @@ class _Run[T]:
     """
 
     mark: object
-    batches: Iterator[list[T]]
-    rows: Spool[T]
+    batches: Iterator[list[Row]]
+    rows: Spool[Row]
     users: int = 1
     error: MyNodeError | None = None
 
@@ -74,24 +73,17 @@ class _Newest(Frozen):
         run.batches = iter(())  # A source that has not ended refers to the context, and can hold a file.
 
 
-def shared[T](
-    source: Callable[[ExecutionContext], Iterator[list[T]]],
-    key: Hashable,
-    run_id: int | None,
-    new_spool: Callable[[Memory], Spool[T]] = Spool,
-    at_once: int = ROWS_PER_BATCH,
-) -> Callable[[ExecutionContext], Iterator[list[T]]]:
+def shared(source: Batches, key: int, run_id: int | None) -> Batches:
     """The rows of the source, which runs once for all operators with this key.
 
     Args:
         run_id: for a correlated source, the id of `plan.With.run`. It runs again whenever that value is new.
-        new_spool, at_once: for a source whose "rows" are whole batches of vectors.
     """
     token = shared, key
 
-    def run(context: ExecutionContext) -> Iterator[list[T]]:
+    def run(context: ExecutionContext) -> Iterator[list[Row]]:
         mark: Any = None if run_id is None else context.outer[run_id]
-        known: _Run[T] | None = context.kept.get(token)
+        known: _Run | None = context.kept.get(token)
         if known is None or known.mark != mark:
             own = context if mark is None else replace(context, outer=dict(mark[0].outer))
             batches = source(own.before_statement())  # This can raise already.
@@ -99,7 +91,7 @@ def shared[T](
                 context.held.append(_Newest(context.kept, token))
             else:
                 known.leave()
-            known = context.kept[token] = _Run(mark, batches, new_spool(context.memory))
+            known = context.kept[token] = _Run(mark, batches, Spool(context.memory))
         rows_read = 0
         known.users += 1
         try:
@@ -107,7 +99,7 @@ def shared[T](
                 pause_if_due()
                 if rows_read == len(known.rows) and not known.fetch():
                     return
-                portion = known.rows.portion(rows_read, at_once)
+                portion = known.rows.portion(rows_read, ROWS_PER_BATCH)
                 rows_read += len(portion)
                 yield portion
         finally:
@@ -116,23 +108,12 @@ def shared[T](
     return run
 
 
-class WithQuery(Frozen):
-    """The operators of the query of a `plan.With`.
-
-    Attributes:
-        vectors: returns its batches, if it runs on vectors.
-    """
-
-    columns: tuple[PlanColumn, ...]
-    rows: Batches
-    vectors: Callable[[ExecutionContext], Iterator[Any]] | None = None
-
-
-def offering(key: int, query: Callable[[], WithQuery], source: Batches, run_id: int | None = None) -> Batches:
+def offering(node: physical.With, query: Batches, source: Batches) -> Batches:
     """The rows of the source, which can use the query. With a `run_id`, each start begins a new run of the query."""
+    run_id, offer = node.run_id, (tuple(each.id for each in node.query.columns), shared(query, node.key, node.run_id))
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        context.kept[WithQuery, key] = query
+        context.kept[offering, node.key] = offer
         return source(context) if run_id is None else marked(context, run_id)
 
     def marked(context: ExecutionContext, column: int) -> Iterator[list[Row]]:
@@ -145,24 +126,18 @@ def offering(key: int, query: Callable[[], WithQuery], source: Batches, run_id: 
     return run
 
 
-def offered(key: int, context: ExecutionContext) -> WithQuery:
-    """The query with this key."""
-    query: WithQuery = context.kept[WithQuery, key]()
-    return query
-
-
 def scanned(node: physical.WithScan) -> Batches:
     """The picked columns of the query's rows."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        query = offered(node.key, context)
-        ids = tuple(column.id for column in query.columns)
+        offer: tuple[tuple[int, ...], Batches] = context.kept[offering, node.key]
+        ids, query = offer
         if ids == node.picked:
-            return query.rows(context)
+            return query(context)
         getters = [itemgetter(ids.index(id_)) for id_ in node.picked]
         return (
             list(zip(*[map(get, rows) for get in getters], strict=True)) if getters else [()] * len(rows)
-            for rows in query.rows(context)
+            for rows in query(context)
         )
 
     return run

@@ -84,11 +84,6 @@ def ilike(text: str, pattern: str, escape: str) -> bool:
     return like(lower(text), pattern, escape, True)
 
 
-def required_run(pattern: str, escape: str, *, folds: bool = False) -> str:
-    """Characters that a text contains if it matches the pattern, or makes it fail. With `folds`, in lower case."""
-    return _longest_run(pattern, escape, folds)[0] if len(pattern) <= _MOST_PATTERN_CHARS else ""
-
-
 def cannot_fail(pattern: str) -> bool:
     """Whether no text makes this pattern raise an error, if its escape character is the backslash."""
     return len(pattern) <= _MOST_PATTERN_CHARS and not pattern.endswith("\\")

@@ -27,7 +27,7 @@ from mynode.sql.plan.expressions import (
     conjunction,
     outer_columns_of,
 )
-from mynode.sql.plan.parts import expressions, filter_conditions, inputs, nodes, outer_columns, table_scans, with_scans
+from mynode.sql.plan.parts import expressions, filter_conditions, inputs, nodes, outer_columns, with_scans
 from mynode.values.types import RECORD
 
 
@@ -45,21 +45,18 @@ def in_parts(top: plan.QueryNode, normalized: Rule, with_paths: Rule) -> plan.Qu
         shared[key] = replace(shared[key], query=normalized(_for_uses(shared[key], tests[key])))
         _note_tests(shared[key].query, shared, tests)
 
-    above: list[plan.With | plan.InitPlan] = []
-    sizes: dict[int, tuple[float, float]] = {}
+    above: list[plan.With] = []
+    sizes: dict[int, float] = {}
 
     def informed(node: plan.QueryNode) -> plan.QueryNode:
         if not isinstance(node, plan.WithScan) or node.key not in sizes:
             return node
-        return replace(node, rows=sizes[node.key][0], scanned=sizes[node.key][1])
+        return replace(node, rows=sizes[node.key])
 
     for key in keys:
         rows = with_paths(rewrite_query(shared[key].query, informed))
-        while isinstance(rows, plan.InitPlan):  # Only a top node with a vector form can keep its rows as vectors.
-            above.append(rows)
-            rows = rows.input
         above.append(replace(shared[key], query=rows))
-        sizes[key] = estimated_rows(rows), _most_scanned(rows)
+        sizes[key] = estimated_rows(rows)
     top = with_paths(rewrite_query(top, informed))
     for each in reversed(above):
         top = replace(each, input=top)
@@ -108,8 +105,3 @@ def _for_uses(node: plan.With, tests: list[Expression | None]) -> plan.QueryNode
     if node.is_materialized or not different or None in tests:
         return node.query
     return plan.Filter(node.query, Or(different) if len(different) > 1 else different[0])
-
-
-def _most_scanned(query: plan.QueryNode) -> float:
-    own = map(estimated_rows, table_scans(query))
-    return max((*own, *(node.scanned for node in with_scans(query))), default=0)

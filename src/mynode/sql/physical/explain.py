@@ -195,8 +195,6 @@ class Explanation(Frozen):
                 return self._over(node, "To Vectors")
             case physical.VectorIndexScan():
                 return self._or_scan(self._node(node.lookups), node.table)
-            case physical.VectorWithScan():
-                return Shown(f"CTE Scan on {node.rows.name}", on_vectors=True)
             case physical.VectorFilter():
                 return self._computed(node, node.condition, None)
             case physical.VectorProject():
@@ -290,10 +288,7 @@ class Explanation(Frozen):
         subqueries: list[Shown] = []
         while isinstance(node, (physical.InitPlan, physical.With)):
             if isinstance(node, physical.With):
-                query = (
-                    node.query.input if node.keeps_vectors and isinstance(node.query, physical.ToRows) else node.query
-                )
-                subqueries.append(self._node(query, f"CTE {node.name}"))
+                subqueries.append(self._node(node.query, f"CTE {node.name}"))
             else:
                 subqueries += self._node(node.result).inputs
             node = node.input

@@ -10,14 +10,12 @@ from typing import Final
 from mynode.base.frozen import Frozen
 from mynode.relation.paths import AccessPath, access_paths
 from mynode.sql import plan
-from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.estimate import estimated_rows, has_statistics
 from mynode.sql.optimizer.paths.costs import can_batch
 from mynode.sql.physical.demands import FEW_IN_LEAF
-from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.nodes import BatchedLookups, Compute, RowNode, Scan
 from mynode.sql.plan.effects import computes_volatile
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, as_inner, outer_columns_of
+from mynode.sql.plan.expressions import ColumnValue, Expression, as_inner
 
 _MOST_PARTNERS: Final = 64
 
@@ -27,14 +25,12 @@ class Lookup(Frozen):
 
     Attributes:
         keys: pairs of a value of the outer row, and the column that must equal it.
-        bounds: if it reads a range of the next column, the same for all outer rows: the comparisons with its ends.
     """
 
     scan: plan.PathScan
     path: AccessPath
     keys: list[tuple[Expression, ColumnValue]]
     conditions: list[Expression]
-    bounds: list[Expression]
 
 
 def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool = False) -> Lookup | None:
@@ -60,22 +56,8 @@ def lookup_of(join: plan.LookupJoin, *, with_keys: bool = False, in_order: bool 
     columns = [ColumnValue(node.table_columns[column.ordinal]) for column in path.columns]
     match node.access:
         case plan.KeyPoints((key,), ()):
-            return Lookup(node, path, list(zip(key, columns, strict=False)), conditions, [])
-        case plan.KeyRange(key) if key and join.kind not in plan.ONE_SIDED:
-            if bounds := _bounds(node.access, columns[len(key)]):
-                return Lookup(node, path, list(zip(key, columns, strict=False)), conditions, bounds)
+            return Lookup(node, path, list(zip(key, columns, strict=False)), conditions)
     return None
-
-
-def _bounds(access: plan.KeyRange, column: ColumnValue) -> list[Expression]:
-    """Empty unless vectors can test them quickly, and before the rows are paired."""
-    ends = [(side, end) for side, end in ((">", access.low), ("<", access.high)) if end is not None]
-    if kind_of(column.type) is None or outer_columns_of(end.value for _, end in ends):
-        return []
-    return [
-        Call(resolve_operator(side + "=" * end.inclusive, (column.type, end.value.type), 0), (column, end.value))
-        for side, end in ends
-    ]
 
 
 def batched_lookups(join: plan.LookupJoin, right: RowNode, *, is_read_whole: bool) -> BatchedLookups | None:

@@ -182,16 +182,8 @@ class Lowering:
             case plan.With(name=""):
                 return physical.Materialize(node, below[1], node.key)
             case plan.With():
-                keeps_vectors = isinstance(below[1], physical.ToRows) and not node.is_materialized
-                return physical.With(
-                    node,
-                    below[0],
-                    below[1],
-                    node.name,
-                    node.key,
-                    keeps_vectors,
-                    None if node.run is None else node.run.id,
-                )
+                run_id = None if node.run is None else node.run.id
+                return physical.With(node, below[0], below[1], node.name, node.key, run_id)
             case plan.WithScan():
                 return physical.WithScan(node, node.name, node.key, node.picked)
             case plan.Scan() | plan.Join():
@@ -219,7 +211,7 @@ class Lowering:
     def _aggregate(self, node: plan.Aggregation, source: RowNode) -> RowNode:
         may_sort = not self.uses_routines and vector_forms.sorts_groups(node)
         may_sort = may_sort and not outer_columns(node) and not computes_volatile(node)
-        spills_to = (vector_forms.LARGE_ROWS, once(partial(sorted_grouping, node))) if may_sort else None
+        spills_to = partial(sorted_grouping, node) if may_sort else None
         grouping = physical.Grouping(node.keys, node.aggregates, node.columns)
         return physical.Aggregate(node, source, grouping, node.more_keys, spills_to)
 

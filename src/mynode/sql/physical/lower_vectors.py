@@ -83,8 +83,6 @@ class _Part:
             case plan.PathScan(partitions=partitions) if partitions is not None:
                 plan_of = by_identity(lambda own: self.input(own, wanted))
                 return physical.VectorAppend(node, node.table, partitions, plan_of)
-            case plan.WithScan():
-                return physical.VectorWithScan(node, physical.WithScan(node, node.name, node.key, node.picked), wanted)
             case plan.Barrier():
                 return physical.VectorBarrier(node, self.input(node.input, wanted), node.first, node.guards)
             case plan.Filter(plan.PathScan(partitions=None) as scan) if has_vector_form(scan):
@@ -190,18 +188,17 @@ def _hash_join(join: plan.LookupJoin, lookup: Lookup, wanted: Set[PlanColumn]) -
     keys = tuple((as_inner(value, own), column) for value, column in lookup.keys)
     condition = conjunction(tuple(as_inner(each, own) for each in lookup.conditions))
     matching = physical.Matching(join.kind, keys, condition, join.left.columns, scan.table_columns, wanted)
-    needed, values = _needed(matching), tuple(value for value, _ in keys)
+    needed = _needed(matching)
     from_left = needed | outer_columns(join.right)
     needs_one = join.kind in plan.ONE_SIDED and condition is None
     partners = 1 if needs_one else estimated_rows(scan)
     lookup_us = vector_forms.lookup_us(partners)
     is_small = scan.table_rows <= vector_forms.LARGE_ROWS
     return physical.HashInstead(
-        _scan_instead(scan, lookup.bounds, needed & set(scan.table_columns)),
+        _scan_instead(scan, (), needed & set(scan.table_columns)),
         matching,
         tuple(column for column in join.left.columns if column in from_left),
         lookup.path,
-        replace(scan.access, prefix=values) if isinstance(scan.access, plan.KeyRange) else plan.KeyPoints((values,)),
         partners,
         is_unique=finds_single_rows(scan),
         needs_one=needs_one,

@@ -53,7 +53,7 @@ def batch_inputs(node: RowNode) -> list[RowNode]:
     """The inputs from which the node gets batches of rows."""
     if isinstance(node, (AtOnce, ToRows, VectorSort)):
         return []
-    return [node.input] if isinstance(node, With) and node.keeps_vectors else list(filter(_has_rows, inputs(node)))
+    return list(filter(_has_rows, inputs(node)))
 
 
 # --- reading tables ---------------------------------------------------------------------------------------------------
@@ -271,13 +271,13 @@ class Aggregate(Node):
     """Groups rows in a hash table. For `more_keys`, see `plan.Aggregation`.
 
     Attributes:
-        spills_to: for aggregates that collect values: how to go on if the input has more than so many rows.
+        spills_to: for aggregates that collect values: how to go on if the input is too large for memory.
     """
 
     input: RowNode
     grouping: Grouping
     more_keys: tuple[tuple[Expression, ...], ...]
-    spills_to: tuple[float, Later[SortedGrouping]] | None
+    spills_to: Later[SortedGrouping] | None
 
 
 class Window(Node):
@@ -336,13 +336,12 @@ class Materialize(Node):
 
 
 class With(Node):
-    """See `plan.With`. With `keeps_vectors`, the query is a `ToRows`, and its batches are kept before that."""
+    """See `plan.With`."""
 
     input: RowNode
     query: RowNode
     name: str
     key: int
-    keeps_vectors: bool
     run_id: int | None
 
 
@@ -471,7 +470,7 @@ class HashInstead(Frozen, eq=False):
 
     Attributes:
         left: the left columns that either way needs.
-        path, access: what one look-up reads, with the outer values replaced by the left columns.
+        path: a look-up reads the entries that begin with the left keys of the `matching`.
         partners: about how many rows one look-up reads. It stops at the first if it `needs_one`.
         after_rows: a `NestedLoop` on rows considers the hash join only after so many left rows.
     """
@@ -480,7 +479,6 @@ class HashInstead(Frozen, eq=False):
     matching: Matching
     left: tuple[PlanColumn, ...]
     path: AccessPath
-    access: plan.KeyPoints | plan.KeyRange
     partners: float
     is_unique: bool
     needs_one: bool
@@ -589,13 +587,6 @@ class VectorAppend(Node):
     table: Table
     partitions: plan.PartitionScans
     plan_of: Callable[[plan.QueryNode], VectorNode]
-
-
-class VectorWithScan(Node):
-    """Like `WithScan`, for the `wanted` columns."""
-
-    rows: WithScan
-    wanted: Set[PlanColumn]
 
 
 class VectorFilter(Node):
@@ -708,7 +699,6 @@ type VectorNode = (
     | VectorScan
     | VectorIndexScan
     | VectorAppend
-    | VectorWithScan
     | VectorFilter
     | VectorProject
     | VectorRename

@@ -6,16 +6,15 @@ A part reaches down as far as `has_vector_form`. It is chosen if
 - it filters, joins, groups or sorts them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it calls nothing whose order of calls could matter,
-- it does not depend on an outer row, unless it only aggregates one table, as for each month of a report.
+- it does not depend on an outer row, unless it only aggregates a whole table, as for each month of a report.
 
 The choice rests on estimates alone. A statement with parameters has a plan for each size of its ranges.
 """
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator
 from itertools import product
-from math import prod
 from typing import Final
 
 from mynode.relation.paths import access_paths
@@ -24,7 +23,6 @@ from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
-from mynode.sql.optimizer.paths.guards_first import computes_keys
 from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.physical.kinds import kind_of
 from mynode.sql.physical.lookups import lookup_of
@@ -64,20 +62,20 @@ def begins_part(node: plan.QueryNode, *, is_read_whole: bool) -> bool:
     if not (is_read_whole or isinstance(node, (plan.Aggregation, plan.Sort))):
         return False
     part = [node, *_part(node.input)] if isinstance(node, plan.Sort) and _sorts_vectors(node) else list(_part(node))
-    if not (sources := list(filter(_is_large_source, part)) or _fetching(node) or list(_paired(part))):
+    if not (sources := list(filter(_is_large_source, part)) or _fetching(node)):
         return False
     has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, sources))
     return has_work and (not is_repeated(node) or _aggregates_table(node)) and not computes_volatile(node)
 
 
 def _is_large_source(node: plan.QueryNode) -> bool:
-    """Whether the node reads many rows of a table or of a WITH query, or finds as many by look-ups."""
+    """Whether the node reads many rows of a table, or finds as many by look-ups."""
     match node:
         case plan.PathScan() if node.table_rows > LARGE_ROWS and has_vector_form(node):
             return isinstance(node.access, plan.FullScan) or estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
         case plan.LookupJoin() if (node.rows or 0) > LARGE_ROWS:
             return (lookup := lookup_of(node)) is not None and lookup.scan.table_rows > LARGE_ROWS
-    return isinstance(node, plan.WithScan) and has_vector_form(node)
+    return False
 
 
 def _uses_few_columns(node: plan.QueryNode) -> bool:
@@ -99,25 +97,18 @@ def _fetching(node: plan.QueryNode) -> list[plan.QueryNode]:
 
 def fetches_many(node: plan.QueryNode) -> bool:
     """Whether the node is the scan of an index, and a scan of its table's columns might be faster."""
-    if (
-        not isinstance(node, plan.PathScan)
-        or node.table_rows <= LARGE_ROWS
-        or node.path is None
-        or node.path.is_primary
-    ):
+    if not isinstance(node, plan.PathScan) or node.table_rows <= LARGE_ROWS:
         return False
-    if node.is_ordered or node.bare or node.key is not None or not _is_stored(node):
+    if node.path is None or node.path.is_primary or node.path not in access_paths(node.table) or not _is_stored(node):
         return False
-    if (
-        finds_single_rows(node)
-        or node.path not in access_paths(node.table)
-        or not (ranges := simple_ranges(node.access))
-    ):
+    if node.is_ordered or node.bare or node.key is not None or finds_single_rows(node):
+        return False
+    if not (ranges := simple_ranges(node.access)):
         return False
     width, tested = max(len(each.prefix) + 1 for each in ranges), {test.operand for test in comparisons(node.settled)}
     if not tested.issuperset(keys_of(node, node.path)[:width]):  # Its own conditions would let more rows through.
         return False
-    return estimated_rows(node) * _ESTIMATE_ERROR * FOUND_ROW_US > scan_us(node.table_rows)
+    return 2 * estimated_rows(node) * FOUND_ROW_US > scan_us(node.table_rows)  # Each run then counts its entries.
 
 
 def lookup_us(partners: float) -> float:
@@ -146,11 +137,11 @@ def simple_ranges(access: plan.Access) -> list[plan.KeyRange]:
 
 
 def _aggregates_table(node: plan.QueryNode) -> bool:
-    """Whether it only aggregates rows of one table, so that no run leaves a hash table for the next."""
+    """Whether it only aggregates rows of one whole table, so that no run leaves a hash table for the next."""
     below = node.input if isinstance(node, plan.Aggregation) and not node.keys else None
     while isinstance(below, (plan.Filter, plan.Project)) and has_vector_form(below):
         below = below.input
-    return isinstance(below, plan.PathScan) and below.partitions is None
+    return isinstance(below, plan.PathScan) and below.partitions is None and below.path is None
 
 
 def _has_work(node: plan.QueryNode) -> bool:
@@ -164,14 +155,6 @@ def _is_too_deep(top: plan.QueryNode) -> bool:
     for _ in range(_DEEPEST):
         level = [below for each in level for below in inputs(each)]
     return bool(level)
-
-
-def _paired(part: Sequence[plan.QueryNode]) -> Iterator[plan.QueryNode]:
-    """The whole tables anywhere below a join that tests many pairs. It pays to turn its inputs into vectors again."""
-    for join in part:
-        is_tested = isinstance(join, plan.HashJoin) and not join.keys and join.condition is not None
-        if is_tested and prod(map(estimated_rows, inputs(join))) > _ESTIMATE_ERROR * LARGE_ROWS:
-            yield from (each for each in nodes(join) if isinstance(each, plan.PathScan) and each.path is None)
 
 
 def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
@@ -195,23 +178,18 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             is_plain = node.key is None and not node.reverse and node.search is None and _is_stored(node)
             has_ranges = isinstance(node.access, plan.FullScan) or bool(simple_ranges(node.access))
             return is_in_order and is_plain and has_ranges and not finds_single_rows(node)
-        case plan.WithScan():
-            return node.scanned > LARGE_ROWS
         case plan.Filter():
             return not node.kept or _tests_all_numbers(node)
-        case plan.Project():
+        case plan.Project() | plan.Barrier():
             return True
         case plan.Limit(limit=None):  # Prisma adds an OFFSET to each query.
             return True
-        case plan.Barrier():  # The keys of a scan decide whether vectors are used, so they would precede the guards.
-            return not (node.guards and computes_keys(node))
         case plan.Distinct():
             return bool(node.columns)
         case plan.HashJoin():
             # Without keys, each pair is tested, which is faster than for rows only if the columns have numbers.
             is_fast = all(kind_of(each.type) for each in columns_of(expressions(node)))
-            is_of_rows = _has_more_rows(node.left, node.right) or _has_more_rows(node.right, node.left)
-            return not is_of_rows if node.keys else is_fast and node.kind is not plan.JoinKind.FULL
+            return bool(node.keys) or (is_fast and node.kind is not plan.JoinKind.FULL)
         case plan.LookupJoin():
             return lookup_of(node) is not None
         case plan.SetOperation(plan.SetOperator.UNION):
@@ -233,13 +211,6 @@ def _tests_all_numbers(node: plan.Filter) -> bool:
     are_numbers = all(kind_of(each.type) for each in columns_of([node.condition]))
     rows = node.input.input if isinstance(node.input, plan.Project) else node.input
     return isinstance(rows, plan.PathScan) and rows.path is None and are_numbers and not looked_up(node.condition)[0]
-
-
-def _has_more_rows(side: plan.QueryNode, other: plan.QueryNode) -> bool:
-    """Whether a side has rows to change, and so many that turning them into vectors would cost more than it saves."""
-    scan = side.input if isinstance(side, plan.Filter) else side
-    has_keys = isinstance(scan, plan.PathScan) and scan.key is not None
-    return has_keys and estimated_rows(side) > max(LARGE_ROWS, 2 * estimated_rows(other))
 
 
 def _is_stored(scan: plan.PathScan) -> bool:

@@ -432,7 +432,7 @@ class WithScan(Frozen):
 
     Attributes:
         picked: for each column, the id of the query's column.
-        rows, scanned: about how many rows the query has, and the most that one of its scans reads.
+        rows: about how many rows the query has.
         run: the value of `With.run`. So whatever reads a correlated query is correlated, too.
     """
 
@@ -441,7 +441,6 @@ class WithScan(Frozen):
     columns: tuple[PlanColumn, ...]
     picked: tuple[int, ...]
     rows: float = UNKNOWN_ROWS
-    scanned: float = 0
     run: Expression | None = None
 
 

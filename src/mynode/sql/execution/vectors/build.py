@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Mapping, Set
+from collections.abc import Iterable, Iterator
 from itertools import chain
 from typing import TYPE_CHECKING, assert_never
 
@@ -17,7 +17,7 @@ from mynode.sql.execution.key_ranges import ranges_of
 from mynode.sql.execution.operators import behind, checked_counts
 from mynode.sql.execution.sort import rows_wanted
 from mynode.sql.execution.vectors import lookups
-from mynode.sql.execution.vectors.columns import Batch, Vectors, enlarged
+from mynode.sql.execution.vectors.columns import Batch, Vectors
 from mynode.sql.execution.vectors.conversion import from_rows, to_rows
 from mynode.sql.execution.vectors.expressions import Computed, evaluator, tester
 from mynode.sql.execution.vectors.hashed_groups import HashedAggregation
@@ -27,8 +27,6 @@ from mynode.sql.execution.vectors.scan import ColumnScan
 from mynode.sql.execution.vectors.set_operations import counted
 from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
 from mynode.sql.execution.vectors.sorting import Sort
-from mynode.sql.execution.vectors.spilling import for_readers
-from mynode.sql.execution.with_queries import WithQuery, offered, scanned, shared
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.nodes import VectorNode
 from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of
@@ -46,21 +44,6 @@ def as_rows(node: physical.ToRows | physical.VectorSort, builder: QueryBuilder) 
     limits = node.first and Compiler().row_counts(*node.first)
     sort = Sort(node.keys, node.columns, node.wanted, has_ties=node.has_ties)
     return lambda context: sort.rows(_later(source, context), limits and rows_wanted(limits(context)), context)
-
-
-def with_query(key: int, query: physical.ToRows, builder: QueryBuilder) -> WithQuery:
-    """For a `With` that keeps vectors."""
-    columns, source, ids = query.columns, _built(query.input, builder), _ids(query.wanted)
-
-    def compact(context: ExecutionContext) -> Iterator[list[Batch]]:
-        return ([batch.compact(ids)] for batch in enlarged(source(context), ids))
-
-    kept = shared(compact, (Batch, key), None, for_readers, at_once=1)
-
-    def vectors(context: ExecutionContext) -> Iterator[Batch]:
-        return chain.from_iterable(kept(context))
-
-    return WithQuery(columns, lambda context: to_rows(vectors(context), columns), vectors)
 
 
 def aggregating_rows(node: physical.Aggregate, grouping: physical.SortedGrouping) -> Joining:
@@ -101,8 +84,6 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
             return lookups.index_scan(node, ranges, _built(node.lookups, builder), _table(node.table, builder))
         case physical.VectorAppend():
             return node.partitions.operator(lambda own, table: _built(node.plan_of(own), builder.for_partition(table)))
-        case physical.VectorWithScan():
-            return _with_scan(node.rows, node.wanted)
         case physical.VectorBarrier():
             return behind(node.guards, node.first, _built(node.input, builder))
         case physical.VectorFilter():
@@ -114,7 +95,9 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
             return lambda context: values.beside(_later(source, context), (), context)
         case physical.VectorRename():
             source = _built(node.input, builder)
-            return lambda context: _renamed(source(context), node.ids)
+            return lambda context: (
+                Batch(len(batch), {new: batch[old] for new, old in node.ids.items()}) for batch in source(context)
+            )
         case physical.VectorOffset():
             return _after_offset(node.offset, _built(node.input, builder))
         case physical.VectorAggregate():
@@ -139,23 +122,6 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
 
 def _ids(columns: Iterable[PlanColumn]) -> set[int]:
     return {column.id for column in columns}
-
-
-def _renamed(batches: Iterable[Batch], ids: Mapping[int, int]) -> Iterator[Batch]:
-    return (Batch(len(batch), {new: batch[old] for new, old in ids.items()}) for batch in batches)
-
-
-def _with_scan(node: physical.WithScan, wanted: Set[PlanColumn]) -> Vectors:
-    own = {column.id: id_ for column, id_ in zip(node.columns, node.picked, strict=True) if column in wanted}
-    rows = scanned(node)
-
-    def run(context: ExecutionContext) -> Iterator[Batch]:
-        vectors = offered(node.key, context).vectors
-        if vectors is None:
-            return from_rows(rows(context), node.columns, wanted)
-        return _renamed(vectors(context), own)
-
-    return run
 
 
 def _groups(grouping: physical.Grouping) -> Pass:

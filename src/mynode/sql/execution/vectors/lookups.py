@@ -116,9 +116,8 @@ def nested_loop(
     result = columns if kind in plan.ONE_SIDED else (*columns, *node.right.columns)
 
     def partners(batch: Batch, context: ExecutionContext) -> float:
-        """About how many rows a look-up finds. Statistics can be far off for a recent time or a small tenant."""
-        is_few = len(batch) <= lookups.FEW_LOOKUPS and not hashed.is_unique
-        if hashed.needs_one or not (is_few or isinstance(hashed.access, plan.KeyRange)):
+        """About how many rows a look-up finds. Statistics can be far off for a small tenant."""
+        if hashed.needs_one or hashed.is_unique or len(batch) > lookups.FEW_LOOKUPS:
             return hashed.partners
         sample = list(islice(ranges(to_rows([batch], columns), context), _SAMPLED_RANGES))
         return rows_in(context.transaction, sample) / max(1, len(sample))
