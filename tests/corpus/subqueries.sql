@@ -454,3 +454,9 @@ SELECT count((SELECT random() FROM reviews WHERE customer_id = c.id LIMIT 1)) FR
 SELECT c.id, x.id FROM customers c, LATERAL (SELECT id FROM reviews WHERE customer_id = c.id ORDER BY stars, id LIMIT 2) x;
 -- answer: 1996 rows, a12b7d56
 -- budget: 20000
+
+-- IN with a sub-query inside, for a few rows
+SELECT id FROM customers WHERE region_id = 3 AND id IN (
+    SELECT customer_id FROM reviews r WHERE stars < (SELECT count(*) FROM items WHERE order_id = r.id AND line <= r.stars) + 1);
+-- answer: 20 rows, f2690eb9
+-- budget: 8600

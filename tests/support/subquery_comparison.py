@@ -17,7 +17,7 @@ from unittest.mock import patch
 
 from mynode.base.limits import WORK_BYTES
 from mynode.mvcc.transaction import Transaction
-from mynode.sql.optimizer.unnest import stage
+from mynode.sql.optimizer.unnest import joins, stage
 from tests.support.postgres_comparison import own_postgres
 from tests.support.random_cases import Mismatch, bag, command
 from tests.support.spilling import spilling
@@ -29,10 +29,11 @@ STATEMENTS_PER_CASE = 24
 NOTED = "CREATE FUNCTION noted(n int8) RETURNS int8 LANGUAGE plpgsql AS $$BEGIN RAISE INFO '%', n; RETURN n; END$$"
 FORMS = (
     nullcontext,
-    lambda: patch.multiple(stage, _FEW_ROWS=1, _MOST_KEYS=0, _ROWS_PER_RUN=1e9),  # left joins
+    lambda: patch.multiple(stage, _FEW_ROWS=1, _narrows_little=lambda *_, **__: True),  # left joins
     lambda: patch.object(stage, "_may_stop_early", lambda _: False),  # domains
+    lambda: patch.object(joins, "MOST_KEYS", 1e9),  # IN as EXISTS
 )
-OPERATORS = (lambda: spilling(WORK_BYTES), vectors_everywhere, lambda: spilling(1), nullcontext)
+OPERATORS = (lambda: spilling(WORK_BYTES), vectors_everywhere, lambda: spilling(1))
 
 
 class Generator:

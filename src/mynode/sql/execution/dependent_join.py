@@ -15,9 +15,10 @@ Invariants:
 from __future__ import annotations
 
 import sys
+from collections import defaultdict
 from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, closing, nullcontext
-from itertools import chain, compress, islice, repeat
+from itertools import chain, compress, count, islice, repeat
 from operator import add, is_
 from typing import Any, Final
 
@@ -167,7 +168,7 @@ class _Join(Frozen):
         if digests is None:
             results = map(self._result, with_pauses(keys), values, operands)
         else:
-            results = map(asking.conclude, with_pauses(digests), operands)
+            results = map(asking.conclude, with_pauses(digests), operands) if asking.conclude else iter(digests)
         if own is not rows:
             found, wanted, unused = results, set(asked), None if self.node.columns[-1].nullable else False
             results = (next(found) if at in wanted else unused for at in range(len(rows)))
@@ -187,27 +188,28 @@ class _Join(Frozen):
         if (digest := self.memo.digests.get(key, _MISSING)) is _MISSING:
             digest = self._for_one(key, values)
         if type(digest) is not SpilledSet:
-            return self.asking.conclude(digest, operands)
+            return self.asking.conclude(digest, operands) if self.asking.conclude else digest
         with closing(digest):
             return digest.contains(operands)
 
     def _for_domain(self, domain: dict[Hashable, Row]) -> dict[Hashable, Any]:
         """Runs the flattened sub-query for these outer values, and returns the digests for them."""
         asking, most, size_bytes = self.asking, self.asking.most or _ALL_ROWS, 0
-        found: list[list[Row]] = [[] for _ in domain]
+        found: defaultdict[int, list[Row]] = defaultdict(list)
         for batch in self._flat_rows(domain.values()):
             rows = [row for row in batch if len(found[row[0]]) < most]
             if (size_bytes := size_bytes + estimated_bytes(rows)) > DOMAIN_BYTES:
                 raise _TooLargeError
             for row in rows:
                 found[row[0]].append(row[1:])
-        found = [rows or [self.node.default] for rows in found] if self.node.default else found
-        digests = dict(zip(domain, map(asking.digest, with_pauses(found)), strict=True))
+        digests = dict.fromkeys(domain, asking.digest([self.node.default] if self.node.default else []))
+        keys = map(list(domain).__getitem__, found)
+        digests.update(zip(keys, map(asking.digest, with_pauses(found.values())), strict=True))
         self.memo.add(digests, size_bytes + estimated_bytes(list(domain.values())))
         return digests
 
     def _flat_rows(self, domain: Iterable[Row]) -> Iterator[list[Any]]:
-        self.context.outer[self.node.outer[0]] = tuple([(at, *each) for at, each in enumerate(with_pauses(domain))])
+        self.context.outer[self.node.outer[0]] = tuple(map(add, zip(count()), with_pauses(domain)))
         return self.subquery(self.context)
 
     def _for_one(self, key: Hashable, values: Row) -> Any:

@@ -36,14 +36,14 @@ class Asking(Frozen):
     Attributes:
         most: how many rows are enough for the result; None if all rows are needed.
         digest: computes the digest from the rows.
-        conclude: computes the result from the digest and the operands.
+        conclude: computes the result from the digest and the operands. Without operands, the digest is the result.
         operands: computes the operands from rows of the outer query, such as `x` in `x IN (SELECT ...)`.
         is_set: the question is IN, so the digest has all rows. Other digests have at most two.
     """
 
     most: int | None
     digest: Callable[[Sequence[Row]], Any]
-    conclude: Conclude
+    conclude: Conclude | None = None
     operands: RowsFunction | None = None
     is_set: bool = False
 
@@ -52,13 +52,13 @@ def asking_for(question: plan.Question, columns: Sequence[PlanColumn]) -> Asking
     """For outer rows with these columns. A digest raises `CardinalityError` if there are too many rows."""
     match question:
         case plan.OnlyValue():
-            return Asking(2, lambda rows: None if (row := _only(rows)) is None else row[0], _itself)
+            return Asking(2, lambda rows: None if (row := _only(rows)) is None else row[0])
         case plan.OnlyRow():
-            return Asking(2, _only, _itself)
+            return Asking(2, _only)
         case plan.AnyRow():
-            return Asking(1, bool, _itself)
+            return Asking(1, bool)
         case plan.Membership():  # The result is a function of the operands, and the values never spill.
-            return Asking(None, _set_of, lambda values, _: partial(_contains, values))
+            return Asking(None, lambda rows: partial(_contains, _set_of(rows)))
         case plan.AnyMatch(operands, (compare, *others)):
             operands_of = Compiler(columns).rows(None, operands)
             if others:
@@ -67,10 +67,6 @@ def asking_for(question: plan.Question, columns: Sequence[PlanColumn]) -> Asking
                 return Asking(None, _set_of, _contains, operands_of, is_set=True)
             return (_any_other if compare.name == "<>" else _any_beaten)(operands_of, compare.implementation)
     unreachable("a `ForDomain` has a question of its own")
-
-
-def _itself(digest: Any, _: Row) -> Any:
-    return digest
 
 
 def _only(rows: Sequence[Row]) -> Row | None:

@@ -95,7 +95,7 @@ def test_each_form_has_the_rows_of_the_loop(database, query):
         expected = outcome(database, query)[0]
     with patch.multiple(stage, _for_all_keys=lambda *_, **__: None, _may_stop_early=lambda _: False):
         assert outcome(database, query)[0] == expected
-    with patch.multiple(stage, _MOST_KEYS=0, _ROWS_PER_RUN=1e9):
+    with patch.multiple(stage, _narrows_little=lambda *_, **__: True):
         assert outcome(database, query)[0] == expected
 
 

@@ -15,12 +15,14 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import Final
 
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated, equated_sides
 from mynode.sql.optimizer.estimate import estimated_rows
+from mynode.sql.optimizer.normalize.push_down_filters import filtered
 from mynode.sql.optimizer.rewriting import column_for, materialized, replaced, rewrite_query
-from mynode.sql.optimizer.single_rows import is_unique
+from mynode.sql.optimizer.single_rows import has_one_row, is_unique
 from mynode.sql.optimizer.unnest.laterals import row_of
 from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, only_locks, pulled_up, selected
 from mynode.sql.optimizer.unnest.push_domain import of_group_or_empty
@@ -41,6 +43,7 @@ from mynode.sql.plan.expressions import (
     OuterValue,
     PlanColumn,
     as_inner,
+    as_outer,
     columns_in,
     columns_of,
     conjunction,
@@ -54,6 +57,9 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import expressions, filter_conditions, nodes, outer_columns
 from mynode.values.types import FLOAT
+
+MOST_KEYS: Final = 0.2
+"""If the domain has this share of the sub-query's keys, joining it in costs more than it saves."""
 
 # --- semi and anti joins ----------------------------------------------------------------------------------------------
 
@@ -95,7 +101,7 @@ def _test_in(condition: Expression) -> tuple[PlanColumn, bool] | None:
     return None
 
 
-def _semi_join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
+def _semi_join(node: plan.Apply, *, negated: bool) -> plan.QueryNode | None:
     outer, subquery, question = frozenset(node.input.columns), node.subquery, node.question
     is_correlated = not outer_columns(subquery).isdisjoint(outer)
     if computes_volatile(subquery) and (is_correlated or not only_locks(subquery)):
@@ -117,8 +123,32 @@ def _semi_join(node: plan.Apply, *, negated: bool) -> plan.Join | None:
         return None
     if (pulled := pulled_up(rows, outer)) is None:
         return None
+    if not is_correlated and _is_asked_for_few(node, rows, tests):
+        wanted = filtered(rows, [as_outer(each, outer) for each in tests])
+        found = replace(node.column, name=f"EXISTS({node.column.source})", nullable=False)
+        exists = plan.Apply(node.input, wanted, plan.AnyRow(), found)
+        return plan.Filter(exists, Not(ColumnValue(found)) if negated else ColumnValue(found))
     kind = plan.JoinKind.ANTI if negated else plan.JoinKind.SEMI
     return plan.Join(kind, node.input, pulled.rows, conjunction(tests + pulled.conditions))
+
+
+def _is_asked_for_few(node: plan.Apply, rows: plan.QueryNode, tests: Sequence[Expression]) -> bool:
+    """Whether an IN runs a sub-query for each of its own rows, although the outer rows can match only a few of these.
+
+    Then it becomes an EXISTS, whose domain goes below that sub-query: a semi-join reduction.
+    """
+    if not any(isinstance(each, plan.Apply) and outer_columns(each.subquery) for each in nodes(rows)):
+        return False
+    pairs = [pair for each in tests if (pair := equated(each))]
+    if plan_is_volatile(rows) or any(can_fail_for_some_rows(each) for each in tests):
+        return False
+    operands, values = zip(*pairs, strict=True)
+    return distinct_values(node.input, operands) < MOST_KEYS * distinct_values(rows, values)
+
+
+def distinct_values(rows: plan.QueryNode, values: tuple[Expression, ...]) -> float:
+    """About how many different combinations of the values these rows have."""
+    return estimated_rows(plan.Distinct(plan.Project(rows, values, tuple(map(column_for, values)))))
 
 
 # --- left joins -------------------------------------------------------------------------------------------------------
@@ -133,54 +163,43 @@ def as_left_join(node: plan.Apply) -> tuple[plan.Project, plan.QueryNode] | None
     if not (is_test or isinstance(node.question, (plan.OnlyValue, plan.OnlyRow))):
         return None
     rows, values = (existence(node.subquery), ()) if is_test else selected(node.subquery)
-    grouping = rows if isinstance(rows, plan.Aggregation) and not rows.more_keys and not is_test else None
-    if plan_can_fail_for_some_rows(rows) or (grouping and outer_columns_of(expressions(grouping))):
+    totals = rows if isinstance(rows, plan.Aggregation) and has_one_row(rows) and not is_test else None
+    if plan_can_fail_for_some_rows(rows) or (totals and not _can_be_grouped(totals)):
         return None
-    if node.guard and grouping and any(call.type is FLOAT for call in grouping.aggregates):
-        return None  # The join ignores the guard, and a sum of floats can overflow.
-    if (pulled := pulled_up(grouping.input if grouping else rows, outer)) is None:
+    sums = (call for each in nodes(rows) if isinstance(each, plan.Aggregation) for call in each.aggregates)
+    if node.guard and any(call.type is FLOAT for call in sums):  # The join ignores the guard, and floats overflow.
         return None
-    pairs = [equated_sides(each, outer, frozenset(pulled.rows.columns)) for each in pulled.conditions]
+    if (pulled := pulled_up(totals.input if totals else rows, outer)) is None:
+        return None
+    right, pairs = pulled.rows, [equated_sides(each, outer, set(pulled.rows.columns)) for each in pulled.conditions]
     if not pairs or not all(pairs):
         return None
     keys: dict[Expression, Expression] = {inner: inner for _, inner in filter(None, pairs)}
-    right = pulled.rows
-    if grouping or is_test:
-        if (groups := _grouped(right, tuple(keys), grouping)) is None:
-            return None
-        right, keys = groups, dict(zip(keys, map(ColumnValue, groups.columns), strict=False))
+    if totals or is_test:
+        calls, columns = (totals.aggregates, totals.columns) if totals else ((), ())
+        right = plan.Aggregation(right, tuple(keys), calls, (*map(column_for, keys), *columns))
+        keys = dict(zip(keys, map(ColumnValue, right.columns), strict=False))
     elif not is_unique(right, keys.keys()) or not all(isinstance(each, ColumnValue) for each in keys):
         return None
     condition = conjunction(tuple(substitute(each, keys.get) for each in pulled.conditions))
     join = plan.Join(plan.JoinKind.LEFT, node.input, right, condition)
-    own = join.columns[len(node.input.columns) :]
-    value: Expression = Not(IsNull(replaced(next(iter(keys.values())), own, map(ColumnValue, own))))
+    padded: dict[Expression, Expression] = {each: each for each in map(ColumnValue, join.columns)}  # They can be NULL.
+    value: Expression = Not(IsNull(substitute(next(iter(keys.values())), padded.get)))
     if not is_test:
-        found, result = (
-            value,
-            as_inner(values[0] if isinstance(node.question, plan.OnlyValue) else row_of(values), outer),
-        )
-        if grouping and not grouping.keys:
-            value = replaced(result, grouping.columns, of_group_or_empty(grouping, grouping.columns, found))
+        result = as_inner(values[0] if isinstance(node.question, plan.OnlyValue) else row_of(values), outer)
+        if totals:
+            value = replaced(result, totals.columns, of_group_or_empty(totals, totals.columns, value))
         else:
-            value = replaced(result, own, map(ColumnValue, own))
-            value = value if isinstance(value, ColumnValue) and value.column in own else only_if(found, value)
+            result = substitute(result, padded.get)
+            value = result if isinstance(result, ColumnValue) and result.column not in outer else only_if(value, result)
     if node.guard is not None and can_fail_for_some_rows(value):
         value = only_if(node.guard, value)
     return plan.Project(join, (*map(ColumnValue, node.input.columns), value), node.columns), right
 
 
-def _grouped(
-    rows: plan.QueryNode, keys: Sequence[Expression], grouping: plan.Aggregation | None
-) -> plan.Aggregation | None:
-    """The sub-query's aggregates for each key. Its own GROUP BY may have only these keys, as those of Django do."""
-    own = dict(zip(grouping.keys, grouping.columns, strict=False)) if grouping else {}
-    if not own.keys() <= set(keys) or (grouping and any(call.aggregate.takes_context for call in grouping.aggregates)):
-        return None
-    columns = tuple(own.get(key) or column_for(key) for key in keys)
-    if grouping is None:
-        return plan.Aggregation(rows, tuple(keys), (), columns)
-    return plan.Aggregation(rows, tuple(keys), grouping.aggregates, columns + grouping.columns[len(grouping.keys) :])
+def _can_be_grouped(totals: plan.Aggregation) -> bool:
+    uses_context = any(call.aggregate.takes_context for call in totals.aggregates)
+    return not (uses_context or outer_columns_of(expressions(totals)))
 
 
 # --- the place of a dependent join ------------------------------------------------------------------------------------

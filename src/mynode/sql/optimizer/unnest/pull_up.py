@@ -2,8 +2,8 @@
 
     SELECT 1 FROM u WHERE u.t_id = t.id AND u.b > 5      is      (SELECT * FROM u WHERE u.b > 5)   ON u.t_id = t.id
 
-The conditions can pass only nodes that treat each row by itself. `LIMIT 1`, for example, would keep one row in all,
-instead of one for each row of `t`.
+The conditions can pass nodes that treat each row by itself, and groups by the tested columns. But `LIMIT 1`
+would keep one row in all, instead of one for each row of `t`.
 
 Invariant: nothing that can fail sees a row that the correlation would have rejected. Such a condition moves up too,
 as `CASE WHEN u.t_id = t.id THEN u.text::int > 5 END`. It uses both sides then, so no later rule can move it down.
@@ -50,11 +50,11 @@ class Pulled(NamedTuple):
     conditions: tuple[Expression, ...] = ()
 
 
-def pulled_up(node: plan.QueryNode, outer: Set[PlanColumn], *, through_groups: bool = False) -> Pulled | None:
+def pulled_up(node: plan.QueryNode, outer: Set[PlanColumn], *, narrows_groups: bool = False) -> Pulled | None:
     """The plan without these outer columns, perhaps with more columns of its own; None if it needs them.
 
     Args:
-        through_groups: inequalities on the keys may pass GROUP BY and DISTINCT, so that the groups are made only once.
+        narrows_groups: an equality must not pass GROUP BY or DISTINCT, because the caller wants only some groups.
     """
 
     def pulled(node: plan.QueryNode, *, is_trusted: bool = False) -> Pulled | None:
@@ -80,8 +80,9 @@ def pulled_up(node: plan.QueryNode, outer: Set[PlanColumn], *, through_groups: b
                 return _projected(node, below)
             case plan.Join() if node.kind is not plan.JoinKind.FULL and outer_columns(node.right).isdisjoint(outer):
                 return (left := pulled(node.left)) and Pulled(replace(node, left=left.rows), left.conditions)
-            case plan.Aggregation(keys=(_, *_), more_keys=()) | plan.Distinct() if through_groups:
-                return (below := pulled(node.input)) and _grouped(node, below, outer)
+            case plan.Aggregation(keys=(_, *_), more_keys=()) | plan.Distinct() if below := pulled(node.input):
+                if not (narrows_groups and any(map(equated, below.conditions))):
+                    return _grouped(node, below, outer)
         return None
 
     return pulled(node)
@@ -136,7 +137,7 @@ def _grouped(node: plan.Aggregation | plan.Distinct, below: Pulled, outer: Set[P
     keys = node.keys if isinstance(node, plan.Aggregation) else tuple(map(ColumnValue, node.columns))
     conditions = _renamed(below.conditions, keys, node.columns)
     tested = columns_of(conditions) - outer
-    if any(map(equated, conditions)) or not tested.issubset(node.columns[: len(keys)]):
+    if not tested.issubset(node.columns[: len(keys)]):
         return None
     if any(has_equal_forms(each.type) for each in tested):  # The group of 1.0 also has the rows with 1.00.
         return None

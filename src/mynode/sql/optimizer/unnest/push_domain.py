@@ -65,15 +65,13 @@ from mynode.values.types import BIGINT, RECORD, Row
 
 _MOST_PLANNED: Final = 200
 """A domain is planned for at most so many rows. If it has far more, look-ups change to a hash join by themselves."""
-_MOST_NODES: Final = 100
-"""Flattening takes quadratic time, and recurses."""
 
 
 def with_domain(node: plan.Apply, count: float, *, is_whole: bool) -> plan.Apply | None:
     """The node with a sub-query that runs for about `count` outer values at once; None if the loop is better."""
     subquery = existence(node.subquery) if isinstance(node.question, plan.AnyRow) else node.subquery
-    parts, outer, own = list(nodes(subquery)), outer_columns(subquery), set(node.input.columns)
-    if len(parts) > _MOST_NODES or not outer or not all(_can_flatten(each, outer) for each in parts):
+    outer, own = outer_columns(subquery), set(node.input.columns)
+    if not outer or not all(_can_flatten(each, outer) for each in nodes(subquery)):
         return None
     planned = max(1, round(min(count, _MOST_PLANNED if is_whole else plan.FIRST_DOMAIN)))
     flattening = _Flattening(sorted(outer, key=lambda column: column.id), planned, is_whole=is_whole)
@@ -177,13 +175,13 @@ class _Flattening:
     def tested(self, node: plan.QueryNode) -> _Flat:
         """For EXISTS: at least one row for each number that has rows. A semi join can stop at the first."""
         domain = self._domain()
-        if (pulled := pulled_up(node, set(self.outer), through_groups=True)) is None:
+        if (pulled := pulled_up(node, set(self.outer), narrows_groups=True)) is None:
             return self.flat(node, needs_values=False)
         return self._joined(plan.JoinKind.SEMI, domain, *pulled)
 
     def flat(self, node: plan.QueryNode, *, needs_values: bool) -> _Flat:
         """The node for the whole domain. `needs_values` says whether a node above uses the outer values."""
-        if (pulled := pulled_up(node, set(self.outer), through_groups=True)) is not None:
+        if (pulled := pulled_up(node, set(self.outer), narrows_groups=True)) is not None:
             return self._joined(plan.JoinKind.INNER, self._domain(), *pulled)
         match node:
             case plan.ValueRows() | plan.FunctionRows():

@@ -29,7 +29,7 @@ from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import normalize
-from mynode.sql.optimizer.rewriting import change_inputs, column_for, rewrite_query
+from mynode.sql.optimizer.rewriting import change_inputs, rewrite_query
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.single_rows import is_unique
 from mynode.sql.optimizer.unnest import joins, laterals
@@ -42,8 +42,8 @@ from mynode.sql.plan.parts import expressions, inputs, nodes, outer_columns, tab
 
 _FEW_ROWS: Final = 200
 """A left join gains nothing for so few outer rows."""
-_MOST_KEYS: Final = 0.2
-"""If the domain has this share of the sub-query's keys, joining it in costs more than it saves."""
+_MOST_NODES: Final = 100
+"""A larger sub-query stays a loop, because flattening recurses and takes quadratic time."""
 _ROWS_PER_RUN: Final = 20
 """A run that stops at its first row takes as long as grouping so many rows."""
 
@@ -127,9 +127,11 @@ def _without_loop(
     node: plan.Apply, keys: tuple[ColumnValue, ...], *, runs_once: bool, is_whole: bool
 ) -> plan.QueryNode | None:
     """A left join or a join with the domain, for a sub-query that uses these columns of its row."""
+    if sum(1 for _ in nodes(node.subquery)) > _MOST_NODES:
+        return None
     asking = node.input if node.guard is None else plan.Filter(node.input, node.guard)
-    count = estimated_rows(plan.Distinct(plan.Project(asking, keys, tuple(map(column_for, keys)))))
-    stops_early = any(map(_may_stop_early, nodes(node.subquery)))
+    count = joins.distinct_values(asking, keys)
+    stops_early = _may_stop_early(node.subquery)
     if runs_once and estimated_rows(asking) > _FEW_ROWS:
         joined = _for_all_keys(node, count, stops_early=stops_early)
         if joined and (is_whole or not node_can_fail_for_some_rows(joined)):  # `6 / count(*)` beyond a LIMIT
@@ -145,13 +147,15 @@ def _for_all_keys(node: plan.Apply, count: float, *, stops_early: bool) -> plan.
     if (found := joins.as_left_join(node)) is None:
         return None
     joined, groups = found
-    scanned = max(map(estimated_rows, table_scans(groups)), default=0)
-    if (stops_early or isinstance(node.question, plan.AnyRow)) and count * _ROWS_PER_RUN < scanned:
-        return None
-    if count < _MOST_KEYS * estimated_rows(groups):
+    if not _narrows_little(count, groups, stops_early=stops_early or isinstance(node.question, plan.AnyRow)):
         return None
     right = _unnested(groups, runs_once=True)
     return replace(joined, input=change_inputs(joined.input, lambda side: right if side is groups else side))
+
+
+def _narrows_little(count: float, groups: plan.QueryNode, *, stops_early: bool) -> bool:
+    scanned = max(map(estimated_rows, table_scans(groups)), default=0) if stops_early else 0
+    return count >= max(joins.MOST_KEYS * estimated_rows(groups), scanned / _ROWS_PER_RUN)
 
 
 def _may_stop_early(node: plan.QueryNode) -> bool:
@@ -160,11 +164,15 @@ def _may_stop_early(node: plan.QueryNode) -> bool:
         case plan.Limit(rows, limit) if limit is not None and outer_columns(rows) and not is_unique(rows):
             while isinstance(rows, (plan.Project, plan.Apply)):
                 rows = rows.input
-            return not isinstance(rows, plan.Sort) or _is_indexed(rows.keys[0].value, rows.input)
+            if not isinstance(rows, plan.Sort) or _is_indexed(rows.keys[0].value, rows.input):
+                return True
         case plan.Aggregation(rows, (), (_, *_) as calls) if outer_columns(rows):
             extremes = [call.argument for call in calls if call.aggregate.name in ("min", "max") and call.argument]
-            return len(extremes) == len(calls) and all(_is_indexed(each, rows) for each in extremes)
-    return False
+            if len(extremes) == len(calls) and all(_is_indexed(each, rows) for each in extremes):
+                return True
+        case plan.Apply(rows) | plan.LookupJoin(left=rows):  # A nested sub-query makes its own choice.
+            return _may_stop_early(rows)
+    return any(map(_may_stop_early, inputs(node)))
 
 
 def _is_indexed(value: Expression, rows: plan.QueryNode) -> bool:
