@@ -37,7 +37,8 @@ from mynode.sql.execution.spilled_set import SpilledSet
 from mynode.sql.execution.spool import Spool
 from mynode.sql.physical import nodes as physical
 from mynode.sql.plan import FIRST_DOMAIN
-from mynode.sql.plan.expressions import PlanColumn, columns_of
+from mynode.sql.plan.effects import is_volatile
+from mynode.sql.plan.expressions import Call, PlanColumn, columns_of
 from mynode.values.compare import exact, has_equal_forms
 from mynode.values.nans import canonical
 from mynode.values.sizes import estimated_bytes
@@ -275,6 +276,7 @@ def _chunks(batches: Iterable[list[Row]], memory: Memory) -> Iterator[list[Row]]
 def on_demand(node: physical.InitPlan, source: Batches, result: Batches) -> Batches:
     """The rows of the source, which can call the node's function. That runs `result` if the arguments are new."""
     ids = [column.id for column in node.outer]
+    has_effects = is_volatile(Call(node.function, ()))
     has_operand = len(node.function.parameters) > len(ids)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
@@ -282,7 +284,7 @@ def on_demand(node: physical.InitPlan, source: Batches, result: Batches) -> Batc
 
         def value(caller: ExecutionContext, arguments: Row) -> Any:
             nonlocal last
-            if last is None or (ids and (node.function.volatile or not all(map(is_, arguments, last[0])))):
+            if last is None or (ids and (has_effects or not all(map(is_, arguments, last[0])))):
                 own = replace(caller, outer=dict(zip(ids, arguments, strict=False)))
                 found: Any = next(chain.from_iterable(result(own)))[0]
                 last = arguments, found

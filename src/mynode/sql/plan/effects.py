@@ -24,6 +24,7 @@ from mynode.sql import plan
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.sql.functions.patterns import cannot_fail
+from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.plan.expressions import (
     AggregateCall,
     Call,
@@ -152,6 +153,15 @@ def plan_is_volatile(query: plan.QueryNode) -> bool:
 def computes_volatile(query: plan.QueryNode) -> bool:
     """Like `plan_is_volatile`, without functions in FROM. As in PostgreSQL, the plan decides how often these run."""
     return any(map(_has_volatile_value, nodes(query)))
+
+
+def only_locks(query: plan.QueryNode) -> bool:
+    """Whether the plan has no effects except for the row locks of FOR UPDATE."""
+    parts = (part for node in nodes(query) for value in expressions(node) for part in walk(value))
+    functions = (part.function for part in parts if isinstance(part, Call))
+    return all(each in LOCKS or not each.volatile for each in functions) and not any(
+        map(has_volatile_source, nodes(query))
+    )
 
 
 def has_volatile_source(node: plan.QueryNode) -> TypeGuard[plan.FunctionRows]:

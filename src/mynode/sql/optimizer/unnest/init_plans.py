@@ -28,10 +28,10 @@ from mynode.sql.optimizer.estimate import table_rows
 from mynode.sql.optimizer.rewriting import change_expressions, column_for, rewrite_query
 from mynode.sql.optimizer.selectivity import origin
 from mynode.sql.optimizer.unnest.guards import ALWAYS, Guards
-from mynode.sql.optimizer.unnest.pull_up import only_locks
 from mynode.sql.plan.effects import (
     computes_volatile,
     node_can_fail_for_some_rows,
+    only_locks,
     plan_can_fail_for_some_rows,
     plan_is_volatile,
 )

@@ -24,11 +24,12 @@ from mynode.sql.optimizer.normalize.push_down_filters import filtered
 from mynode.sql.optimizer.rewriting import column_for, materialized, replaced, rewrite_query
 from mynode.sql.optimizer.single_rows import has_one_row, is_unique
 from mynode.sql.optimizer.unnest.laterals import row_of
-from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, only_locks, pulled_up, selected
+from mynode.sql.optimizer.unnest.pull_up import can_fail_by_own_row, existence, pulled_up, selected
 from mynode.sql.optimizer.unnest.push_domain import of_group_or_empty
 from mynode.sql.plan.effects import (
     can_fail_for_some_rows,
     computes_volatile,
+    only_locks,
     plan_can_fail_for_some_rows,
     plan_is_volatile,
 )

@@ -16,13 +16,11 @@ from dataclasses import replace
 from typing import NamedTuple
 
 from mynode.sql import plan
-from mynode.sql.functions.row_locks import LOCKS
 from mynode.sql.optimizer.comparisons import equated
 from mynode.sql.optimizer.rewriting import replaced, would_swell
 from mynode.sql.optimizer.single_rows import is_unique
 from mynode.sql.plan.effects import can_fail_for_some_rows, is_leakproof, node_can_fail_for_some_rows
 from mynode.sql.plan.expressions import (
-    Call,
     ColumnValue,
     Constant,
     Expression,
@@ -37,9 +35,8 @@ from mynode.sql.plan.expressions import (
     only_if,
     outer_columns_of,
     substitute,
-    walk,
 )
-from mynode.sql.plan.parts import expressions, nodes, outer_columns
+from mynode.sql.plan.parts import expressions, outer_columns
 from mynode.values.compare import has_equal_forms
 
 
@@ -176,11 +173,3 @@ def existence(node: plan.QueryNode) -> plan.QueryNode:
         case plan.Limit(limit=Constant(value=int() as limit), offset=None) if limit > 0:
             return existence(node.input)
     return node
-
-
-def only_locks(node: plan.QueryNode) -> bool:
-    """Whether the plan has no effects except for the row locks of FOR UPDATE."""
-    calls = (part for each in nodes(node) for top in expressions(each) for part in walk(top) if isinstance(part, Call))
-    return all(call.function in LOCKS or not call.function.volatile for call in calls) and not any(
-        isinstance(part, plan.FunctionRows) for part in nodes(node)
-    )

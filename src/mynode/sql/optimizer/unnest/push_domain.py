@@ -135,7 +135,7 @@ class _Flat(NamedTuple):
         return self._replace(rows=rows)
 
     @property
-    def carried(self) -> tuple[PlanColumn, ...]:
+    def passed_through(self) -> tuple[PlanColumn, ...]:
         return self.number, *self.values.values()
 
     def bound(self, node: plan.QueryNode) -> plan.QueryNode:
@@ -202,8 +202,10 @@ class _Flattening:
             case plan.Apply() | plan.LookupJoin():
                 return below.over(change_inputs(own, lambda each: each if each is below.rows else below.around(each)))
             case plan.Project(rows, values, columns):
-                carried = below.carried
-                return below.over(plan.Project(rows, (*map(ColumnValue, carried), *values), carried + columns))
+                passed_through = below.passed_through
+                return below.over(
+                    plan.Project(rows, (*map(ColumnValue, passed_through), *values), passed_through + columns)
+                )
             case plan.Sort():
                 return below.sorted(own.keys)
             case plan.Distinct():
@@ -276,8 +278,10 @@ class _Flattening:
             return self._with_values(plan.JoinKind.INNER, groups, number) if needs_values else _Flat(groups, number, {})
         joined = self._with_values(plan.JoinKind.LEFT, groups, number)  # Without rows, `count(*)` is still 0.
         values = of_group_or_empty(node, columns, Not(IsNull(ColumnValue(replace(number, nullable=True)))))
-        carried = joined.carried
-        return joined.over(plan.Project(joined.rows, (*map(ColumnValue, carried), *values), carried + node.columns))
+        passed_through = joined.passed_through
+        return joined.over(
+            plan.Project(joined.rows, (*map(ColumnValue, passed_through), *values), passed_through + node.columns)
+        )
 
     def _with_values(self, kind: plan.JoinKind, rows: plan.QueryNode, number: PlanColumn) -> _Flat:
         domain = self._domain()
