@@ -329,19 +329,6 @@ class LockNotes(Struct):
         if len(wanted) > self._most:
             self._escalate()
 
-    def undoer(self) -> Callable[[], None]:
-        """A function that forgets the rows that are wanted or skipped from now on. A stronger mode stays."""
-        wanted, skipped = len(self.wanted), len(self.skipped)
-
-        def undo() -> None:
-            while len(self.wanted) > wanted:
-                key, _ = self.wanted.popitem()
-                self.step_of.pop(key, None)
-                self.shared_at.pop(key, None)
-            del self.skipped[skipped:]
-
-        return undo
-
     def ask(self, key: bytes, modes: Modes) -> None:
         """Note a lock that the statement asks for."""
         self.need(key, modes)

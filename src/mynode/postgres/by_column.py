@@ -20,7 +20,7 @@ from msgspec import json
 
 from mynode.postgres.copy_data import TextFormat
 from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
-from mynode.postgres.rows import pack_head, pack_length
+from mynode.postgres.replies import pack_head, pack_length
 from mynode.session.api import Row
 from mynode.values.arrays import may_need_quotes
 from mynode.values.citext import Citext, Collated

@@ -11,17 +11,11 @@ from struct import Struct
 from typing import Final
 
 from mynode.postgres import replies
-from mynode.postgres.formats import Encode, shape
-from mynode.postgres.portals import lacks_types
-from mynode.postgres.requests import Bind, Close, Describe, Execute, Sync, whole_requests
+from mynode.postgres.formats import Encode, lacks_types, shape
 from mynode.postgres.rows import data_rows
-from mynode.postgres.statements import DECODERS_KEPT, Statement, is_ordinary
 from mynode.session.api import ColumnInfo, Row, Value
 
 _INT32: Final = Struct("!i").unpack_from
-_DESCRIBE: Final = [Describe(True, "")]
-_CLOSE: Final = [Close(True, "")]
-_LONGEST_END: Final = 29
 
 
 class Codec:
@@ -53,30 +47,6 @@ class Codec:
         self._columns: tuple[ColumnInfo, ...] | None = None
         self._encoders: Sequence[Encode] = ()
         self._opening = b""
-
-    @classmethod
-    def of(cls, statement: Statement, data: bytes, before: bytes) -> Codec | None:
-        """The codec for a round that begins with `Bind`; None if it is not a round."""
-        end = 1 + _INT32(data, 1)[0]
-        if len(data) - end > _LONGEST_END:
-            return None
-        requests = whole_requests(data)
-        if closes := requests[-2:-1] == _CLOSE:
-            del requests[-2]
-        match requests:
-            case [Bind(portal="") as bind, *others, Execute("", max_rows), Sync()] if others in ([], _DESCRIBE):
-                codec = cls(before, replies.CLOSED if closes else b"", tells_columns=bool(others))
-            case _:
-                return None
-        is_wide = len(bind.values) + len(bind.result_formats) > DECODERS_KEPT
-        if is_wide or not is_ordinary(statement.sql) or statement.needs_description(bind):
-            return None
-        at = data.index(0, 6) + 1
-        codec.head = data[at : at + 4 + 2 * len(bind.formats)]
-        codec.tail, codec.rest_bytes = data[end - 2 - 2 * len(bind.result_formats) :], len(data) - end
-        codec.decoders, codec.types = statement.decoders_for(bind), statement.parameter_types
-        codec.formats, codec.max_rows = bind.result_formats, max_rows
-        return codec
 
     def values(self, data: bytes, at: int) -> Row | None:
         """The parameters; None if the round is not like the first.

@@ -72,6 +72,7 @@ from mynode.values.types import (
     is_extended_type,
     python_types,
     range_within,
+    type_from_text,
     type_of_oid,
     type_of_python,
 )
@@ -383,3 +384,14 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
 
 _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *EXTENDED_TYPES)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
+
+
+@lru_cache(64)
+def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
+    """Whether a column only names a type that is not built in, as those of a stored outcome do."""
+    return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
+
+
+def with_types(columns: tuple[ColumnInfo, ...], described: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
+    """The described columns, if those of a stored outcome name the same types; otherwise the latter."""
+    return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns

@@ -43,7 +43,7 @@ from mynode.base.errors import (
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, shape
+from mynode.postgres.formats import Encode, lacks_types, shape, with_types
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
@@ -60,7 +60,6 @@ from mynode.session.api import (
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.values.sizes import has_long_value
-from mynode.values.types import type_from_text
 
 AHEAD_AT_MOST: Final = 256
 _ALL_SENT = Completion("SELECT 0", 0)
@@ -380,17 +379,6 @@ def _is_query(portal: Portal, reply: StatementReply) -> bool:
         and reply.completion.tag == "SELECT 0"
         and first_word(portal.statement.sql) == "SELECT"
     )
-
-
-@lru_cache(64)
-def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
-    """Whether a column only names a type that is not built in, as those of a stored outcome do."""
-    return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
-
-
-def with_types(columns: tuple[ColumnInfo, ...], described: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
-    """The described columns, if those of a stored outcome name the same types; otherwise the latter."""
-    return described if [ColumnInfo(each.name, each.type_name) for each in described] == [*columns] else columns
 
 
 def _without_portal(completion: Completion) -> Completion:

@@ -33,6 +33,9 @@ from mynode.session.signals import Notification
 _HEADER: Final = Struct("!ci")
 _INT32: Final = Struct("!i")
 _COLUMN: Final = Struct("!IhIhih")
+pack_head: Final = Struct("!ciH").pack
+"""The start of a row: its kind, its length, and the number of its values."""
+pack_length: Final = _INT32.pack
 _STATUS: Final = {
     TransactionStatus.IDLE: b"I",
     TransactionStatus.OPEN: b"T",

@@ -33,13 +33,13 @@ from mynode.base.limits import PLAN_CACHE_CHARS, PLAN_CACHE_ENTRIES, PORTION, SH
 from mynode.base.text_cache import text_cache
 from mynode.postgres import replies
 from mynode.postgres.codec import Codec
-from mynode.postgres.formats import shape
-from mynode.postgres.portals import Portal, is_suspended, lacks_types, with_types
+from mynode.postgres.formats import lacks_types, shape, with_types
+from mynode.postgres.portals import Portal, is_suspended
 from mynode.postgres.replies import message
-from mynode.postgres.requests import Parse, whole_requests
+from mynode.postgres.requests import Bind, Close, Describe, Execute, Parse, Sync, whole_requests
 from mynode.postgres.series import SYNC, Scripts, Series, up_to_sync
 from mynode.postgres.session import PostgresSession
-from mynode.postgres.statements import Statement, is_ordinary
+from mynode.postgres.statements import DECODERS_KEPT, Statement, is_ordinary
 from mynode.session.api import (
     ColumnInfo,
     Completion,
@@ -54,6 +54,9 @@ from mynode.values.sizes import has_long_value
 from mynode.values.types import SqlType
 
 _BIND, _CLOSE, _PARSE, _QUERY = b"BCPQ"
+_DESCRIBE_PORTAL: Final = [Describe(True, "")]
+_CLOSE_PORTAL: Final = [Close(True, "")]
+_LONGEST_END: Final = 29
 _INT32: Final = Struct("!i").unpack_from
 _FLUSH: Final = message(b"H")
 _PINGS: Final = tuple(message(b"Q", text + b"\0") for text in (b"", b";", b"-- ping"))
@@ -146,7 +149,7 @@ class Rounds:
     ) -> StatementRequest | None:
         codec = keeper.codec
         if codec is None or (values := codec.values(data, at)) is None:
-            codec = Codec.of(statement, data, before)
+            codec = _codec_of(statement, data, before)
             if codec is None or (values := codec.values(data, at)) is None:
                 return None
             keeper.codec = codec
@@ -415,3 +418,27 @@ def _described(
 def _ending(tag: str | None, after: bytes, status: TransactionStatus | None) -> bytes:
     ready = b"" if status is None else replies.ready(status)
     return (replies.SUSPENDED if tag is None else replies.command_complete(tag)) + after + ready
+
+
+def _codec_of(statement: Statement, data: bytes, before: bytes) -> Codec | None:
+    """The codec for a round that begins with `Bind`; None if it is not a round."""
+    end = 1 + _INT32(data, 1)[0]
+    if len(data) - end > _LONGEST_END:
+        return None
+    requests = whole_requests(data)
+    if closes := requests[-2:-1] == _CLOSE_PORTAL:
+        del requests[-2]
+    match requests:
+        case [Bind(portal="") as bind, *others, Execute("", max_rows), Sync()] if others in ([], _DESCRIBE_PORTAL):
+            codec = Codec(before, replies.CLOSED if closes else b"", tells_columns=bool(others))
+        case _:
+            return None
+    is_wide = len(bind.values) + len(bind.result_formats) > DECODERS_KEPT
+    if is_wide or not is_ordinary(statement.sql) or statement.needs_description(bind):
+        return None
+    at = data.index(0, 6) + 1
+    codec.head = data[at : at + 4 + 2 * len(bind.formats)]
+    codec.tail, codec.rest_bytes = data[end - 2 - 2 * len(bind.result_formats) :], len(data) - end
+    codec.decoders, codec.types = statement.decoders_for(bind), statement.parameter_types
+    codec.formats, codec.max_rows = bind.result_formats, max_rows
+    return codec

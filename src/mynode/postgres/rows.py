@@ -3,17 +3,15 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
-from struct import Struct
 from typing import Final
 
 from mynode.postgres.formats import Encode
+from mynode.postgres.replies import pack_head, pack_length
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
 lazy from mynode.postgres import by_column, stored_rows
 
 _FEW_ROWS: Final = 8
-pack_head: Final = Struct("!ciH").pack
-pack_length: Final = Struct("!i").pack
 _NULL: Final = pack_length(-1)
 
 

@@ -7,19 +7,17 @@ from collections.abc import Callable, Sequence
 from dataclasses import dataclass
 from functools import cached_property
 from itertools import chain, repeat
-from typing import TYPE_CHECKING, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_STATEMENT_BYTES
+from mynode.postgres.codec import Codec
 from mynode.postgres.formats import bound_types, decoder, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.requests import Bind
 from mynode.postgres.session import first_word
 from mynode.session.api import ColumnInfo, TypeNames, Value
 from mynode.values.types import TEXT, UNKNOWN, SqlType, type_of_oid
-
-if TYPE_CHECKING:
-    from mynode.postgres.codec import Codec
 
 Description: TypeAlias = tuple[tuple[int, ...], tuple[ColumnInfo, ...]]
 
