@@ -34,7 +34,7 @@ _LONG_GAP: Final = 24
 
 
 class Grid(Frozen):
-    """The keys of a path whose first columns are within the `cuts`. The other attributes are those of `KeyGrid`."""
+    """The keys of a path whose first columns are within the `cuts`. The other attributes are those of `SkipScan`."""
 
     path: AccessPath
     cuts: Sequence[Cuts]

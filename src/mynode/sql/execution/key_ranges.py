@@ -28,7 +28,7 @@ Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
 
 
 def ranges_of(node: TableAccess, rows: TableRows) -> Ranges:
-    """The ranges that a scan reads. A `plan.KeyGrid` must have `simple_ranges`."""
+    """The ranges that a scan reads. A `plan.SkipScan` must have `simple_ranges`."""
     if node.path is None or isinstance(node.access, plan.FullScan):
         whole = [(rows.low, rows.high) if node.path is None else node.path.limits]
         return lambda _: whole
@@ -104,7 +104,7 @@ def _key_at(rows: TableRows, address: Sequence[Value]) -> bytes:
     return key if rows.low <= key < rows.high else rows.low
 
 
-def grid_of(path: AccessPath, access: plan.KeyGrid) -> Callable[[ExecutionContext], Grid | None]:
+def grid_of(path: AccessPath, access: plan.SkipScan) -> Callable[[ExecutionContext], Grid | None]:
     """The keys of a skip scan; None if no key can pass its tests."""
     operands = Compiler().value_rows([(each,) for test in filter(None, access.tests) for each in test.operands])
     counts = [len(test.operands) if test else 0 for test in access.tests]

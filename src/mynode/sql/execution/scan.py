@@ -104,7 +104,7 @@ class TableScan:
                 if path.is_unique and len(keys[0]) == len(path.columns) and not null_ordinals:
                     return self._at_unique_keys(path, prefixes)
                 return self._with_prefixes(path, prefixes)
-            case Scan(path=AccessPath() as path, access=plan.KeyGrid() as grid):
+            case Scan(path=AccessPath() as path, access=plan.SkipScan() as grid):
                 return self._skip_scan(path, grid)
         ranges, step = ranges_of(node, self.rows), -1 if node.reverse else 1
 
@@ -229,7 +229,7 @@ class TableScan:
 
         return by_primary_key if path.is_primary else by_index
 
-    def _skip_scan(self, path: AccessPath, access: plan.KeyGrid) -> Batches:
+    def _skip_scan(self, path: AccessPath, access: plan.SkipScan) -> Batches:
         grid_in, reverse = grid_of(path, access), self.node.reverse
 
         def run(context: ExecutionContext) -> Iterator[list[Row]]:

@@ -53,7 +53,7 @@ from mynode.sql.plan.parts import address_of, below_filter, tested_columns
 from mynode.values.types import BOOLEAN
 lazy from mynode.sql.inverted import api as inverted
 
-PAGE_ROWS: Final = 100
+GUESSED_LIMIT: Final = 100
 """The guess for a LIMIT or OFFSET that is known only at run time."""
 _CATALOG_ROWS: Final = 1_000.0
 """The assumed number of rows in a system table."""
@@ -103,11 +103,11 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.Filter():
             return _filtered(node)
         case plan.TiedLimit(is_dense=True):
-            most = node.limit.value if isinstance(node.limit, Constant) else PAGE_ROWS
+            most = node.limit.value if isinstance(node.limit, Constant) else GUESSED_LIMIT
             share = most / max(1, _groups(node.keys, node.input, 1)) if isinstance(most, int) else 1
             return estimated_rows(node.input) * min(1, max(0, share))
         case plan.TiedLimit(limit=limit) if limit is not None:
-            most = limit.value if isinstance(limit, Constant) else PAGE_ROWS
+            most = limit.value if isinstance(limit, Constant) else GUESSED_LIMIT
             rows = estimated_rows(node.input)
             return min(rows, max(0, most) + tied_rows(node.keys, node.input)) if isinstance(most, int) else rows
         case plan.Project() | plan.TiedLimit() | plan.Apply() | plan.InitPlan() | plan.With():
@@ -117,7 +117,7 @@ def estimated_rows(node: plan.QueryNode) -> float:
         case plan.Sort(first=(Constant(value=int() as most), None)) | plan.Limit(limit=Constant(value=int() as most)):
             return min(estimated_rows(node.input), max(most, 0))
         case plan.Limit(limit=limit) if limit is not None and not isinstance(limit, Constant):
-            return min(estimated_rows(node.input), PAGE_ROWS)
+            return min(estimated_rows(node.input), GUESSED_LIMIT)
         case plan.Sort() | plan.Limit() | plan.Windowed() | plan.Barrier():
             return estimated_rows(node.input)
         case plan.Distinct():
@@ -195,7 +195,7 @@ def _scanned(scan: plan.PathScan) -> float:
             share = _share_of_range(scan, scan.access)
         case plan.KeyRanges(ranges):
             share = sum(_share_of_range(scan, each) for each in ranges)
-        case plan.KeyGrid(tests, distinct=distinct):
+        case plan.SkipScan(tests, distinct=distinct):
             share = _share_of_tests(scan, tests)
             if distinct:
                 share = min(share, keys_in(scan, scan.access, distinct)[1] / max(1, rows))
@@ -276,21 +276,21 @@ def _share_of_tests(scan: plan.PathScan, tests: Sequence[plan.KeyTest | None]) -
 
 
 def rows_in_reach(scan: plan.PathScan) -> float:
-    """The rows in the ranges that a scan reads. Without statistics, nothing shows that a grid's tests leave fewer."""
-    grid = scan.access
-    if isinstance(grid, plan.KeyGrid):
-        return estimated_rows(replace(scan, access=plan.KeyGrid(grid.tests[: grid.listed + 1])))
+    """The rows in the ranges that a scan reads. Only statistics can show that skipping leaves fewer."""
+    access = scan.access
+    if isinstance(access, plan.SkipScan):
+        return estimated_rows(replace(scan, access=plan.SkipScan(access.tests[: access.listed + 1])))
     return estimated_rows(scan)
 
 
-def keys_in(scan: plan.PathScan, grid: plan.KeyGrid, width: int) -> tuple[float, float]:
-    """The number of keys that pass the grid's first `width` tests, and of their combinations of these columns.
+def keys_in(scan: plan.PathScan, access: plan.SkipScan, width: int) -> tuple[float, float]:
+    """The number of keys that pass the skip scan's first `width` tests, and of their combinations of these columns.
 
     Each partition has its own index, so a combination counts once for each.
     """
-    keys = table_rows(scan) * _share_of_tests(scan, grid.tests[:width])
+    keys = table_rows(scan) * _share_of_tests(scan, access.tests[:width])
     combinations: float = scan.knowledge.leaves(scan.table) if scan.knowledge else 1
-    for number, test in enumerate((*grid.tests, *(None,) * width)[:width]):
+    for number, test in enumerate((*access.tests, *(None,) * width)[:width]):
         if test is not None and test.values:
             combinations *= len(test.values)
         elif (column := key_column(scan, number)) is not None:

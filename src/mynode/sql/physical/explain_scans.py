@@ -43,12 +43,12 @@ def shown_scan(scan: Scan | VectorScan) -> Shown:
             return Shown(title, (f"Index Cond: {_range(names, scan.access)}",), facts=facts)
         case plan.KeyRanges(ranges):
             return Shown(title, (f"Index Cond: ({' OR '.join(_range(names, each) for each in ranges)})",), facts=facts)
-        case plan.KeyGrid():
+        case plan.SkipScan():
             return Shown(title, tuple(_grid(names, scan.access)), facts=facts)
     assert_never(scan.access)
 
 
-def _grid(names: Sequence[str], grid: plan.KeyGrid) -> Iterator[str]:
+def _grid(names: Sequence[str], grid: plan.SkipScan) -> Iterator[str]:
     tests = [
         _points([name], plan.KeyPoints(tuple((value,) for value in test.values), (0,) * test.is_null))[1:-1]
         if test.values

@@ -130,7 +130,7 @@ def simple_ranges(access: plan.Access) -> list[plan.KeyRange]:
             return list(ranges)
         case plan.KeyPoints(keys) if len(keys) <= _FEW_RANGES:
             return [plan.KeyRange(key[:-1], *(plan.Bound(key[-1], inclusive=True),) * 2) for key in keys]
-        case plan.KeyGrid((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_RANGES:
+        case plan.SkipScan((*first, plan.KeyTest((), low, high)), 0, 0) if access.ranges <= _FEW_RANGES:
             listed = [test.values for test in first if test and test.values and not test.is_null]
             return [plan.KeyRange(key, low, high) for key in product(*listed)] if len(listed) == len(first) else []
     return []

@@ -23,8 +23,8 @@ from mynode.values.types import Value
 
 _BEYOND_LONG_VALUE: Final = 0.1
 """The share assumed for a range whose bound would take too long to encode."""
-MOST_PAGE_ROWS: Final = 4**12
-_LEAST_PAGE_ROWS: Final = 16
+MOST_LIMIT: Final = 4**12
+_LEAST_LIMIT: Final = 16
 
 
 class ValueTest(Frozen):
@@ -71,18 +71,18 @@ class SearchTest:
     estimate: Callable[..., float] = field(compare=False)
 
 
-class PageTest(Frozen):
-    """A LIMIT and its OFFSET, if it has one. Their sum counts as a share of `MOST_PAGE_ROWS`."""
+class LimitTest(Frozen):
+    """A LIMIT and its OFFSET, if it has one. Their sum counts as a share of `MOST_LIMIT`."""
 
     values: tuple[Expression, ...]
 
     def share(self, values: Sequence[Value]) -> float:
         """The share for these values. A LIMIT of NULL means all rows."""
         rows = sum(value for value in values if isinstance(value, int))
-        return 1.0 if values[0] is None else min(1.0, max(_LEAST_PAGE_ROWS, rows) / MOST_PAGE_ROWS)
+        return 1.0 if values[0] is None else min(1.0, max(_LEAST_LIMIT, rows) / MOST_LIMIT)
 
 
-Test: TypeAlias = ValueTest | SearchTest | PageTest
+Test: TypeAlias = ValueTest | SearchTest | LimitTest
 
 
 class Knowledge:

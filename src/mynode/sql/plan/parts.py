@@ -104,7 +104,7 @@ def _expressions_of_access(access: plan.Access) -> Iterator[Expression]:
         case plan.KeyRanges(ranges):
             for each in ranges:
                 yield from _expressions_of_access(each)
-        case plan.KeyGrid(tests):
+        case plan.SkipScan(tests):
             for test in filter(None, tests):
                 yield from test.operands
 

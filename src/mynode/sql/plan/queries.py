@@ -99,8 +99,8 @@ class KeyTest(Frozen):
         return self.values or tuple(bound.value for bound in (self.low, self.high) if bound is not None)
 
 
-class KeyGrid(Frozen):
-    """The rows whose first columns in the path each pass their test, if they have one; see `optimizer.paths.grids`.
+class SkipScan(Frozen):
+    """The rows whose first columns in the path each pass their test, if they have one (`paths.skip_scans`).
 
     Attributes:
         merged: the order of the rows leaves out so many first columns, at most those that are `listed`.
@@ -127,7 +127,7 @@ class KeyGrid(Frozen):
         return prod(len(test.values) for test in self.tests[: self.listed] if test)
 
 
-Access: TypeAlias = FullScan | KeyPoints | KeyRange | KeyRanges | KeyGrid
+Access: TypeAlias = FullScan | KeyPoints | KeyRange | KeyRanges | SkipScan
 
 
 class ComputedPath(Frozen):

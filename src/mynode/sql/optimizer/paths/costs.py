@@ -21,7 +21,7 @@ from typing import Final, NamedTuple
 from mynode.relation.paths import AccessPath
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import (
-    PAGE_ROWS,
+    GUESSED_LIMIT,
     estimated_rows,
     finds_single_rows,
     has_statistics,
@@ -36,7 +36,7 @@ from mynode.sql.optimizer.selectivity import are_known_at_start, passing_share
 from mynode.sql.plan.effects import is_safe
 from mynode.sql.plan.estimates import Estimate
 from mynode.sql.plan.expressions import Call, Constant, Expression, Window, columns_in, conjuncts, walk
-from mynode.sql.plan.knowledge import MOST_PAGE_ROWS, Knowledge, PageTest
+from mynode.sql.plan.knowledge import MOST_LIMIT, Knowledge, LimitTest
 from mynode.sql.plan.parts import (
     below_filter,
     expressions,
@@ -80,11 +80,11 @@ _WINDOWED: Final = 1.0
 _SEEK: Final = 3.0
 """Searching for each further key of a list, also if there is no such row."""
 _FREE_SEEKS: Final = 16
-"""A few narrow ranges must not lose against one wide range with the same estimate, as for the next page."""
+"""A few narrow ranges must not lose against one wide range with the same estimate, as in keyset pagination."""
 _SIFTED: Final = 0.3
-"""Testing one key of a grid."""
+"""Testing one key of a skip scan."""
 _JUMP: Final = 60.0
-"""Finding the next combination of a grid's first columns, and its keys that pass the next test."""
+"""Finding the next combination of a skip scan's first columns, and its keys that pass the next test."""
 _ASKED: Final = 1.5
 """Giving one row the result of a sub-query, which need not run again."""
 _CALLED: Final = 10.0
@@ -197,11 +197,11 @@ def _scan_costs(scan: plan.PathScan) -> tuple[float, float, float]:
     read = rows if is_known else rows_in_reach(scan)
     if scan.path is not None and scan.knowledge is not None:  # Statistics cannot tell how small a partial index is.
         read = min(read, max(1, scan.knowledge.entries.get(scan.path.index_id, read)))
-    starts = access.ranges if isinstance(access, plan.KeyGrid) and access.merged else 1
+    starts = access.ranges if isinstance(access, plan.SkipScan) and access.merged else 1
     if starts > 1 and scan.knowledge is not None:
         starts *= scan.knowledge.leaves(scan.table)
     work = max(0, _seeks(scan) - _FREE_SEEKS) * _SEEK + _cost_of_rows(scan, read, is_known=is_known)
-    if isinstance(access, plan.KeyGrid) and is_known:
+    if isinstance(access, plan.SkipScan) and is_known:
         jumps, tested = _sifting(scan, access)
         work, read = work + jumps * _JUMP + tested * _SIFTED, max(read, jumps + tested)
     return RUN * starts, work, _cost_of_read_set(scan, inf if is_whole else read)
@@ -234,23 +234,25 @@ def _seeks(scan: plan.PathScan) -> int:
     match scan.access:
         case plan.KeyPoints(parts) | plan.KeyRanges(parts):
             return len(parts)
-        case plan.KeyGrid() as grid:
-            return grid.ranges
+        case plan.SkipScan() as access:
+            return access.ranges
     return 1
 
 
-def _sifting(scan: plan.PathScan, grid: plan.KeyGrid) -> tuple[float, float]:
+def _sifting(scan: plan.PathScan, access: plan.SkipScan) -> tuple[float, float]:
     """How often the scan jumps, and how many keys it tests.
 
     It tests the keys up to some column, and jumps once for each combination of the columns before that one. The jump
     for a combination is needed even if none of its keys passes the later tests. The first is the scan's start.
     """
-    if len(grid.tests) <= grid.listed + 1 and not grid.distinct:
+    if len(access.tests) <= access.listed + 1 and not access.distinct:
         return 0, 0
-    sizes = [keys_in(scan, grid, width) for width in range(grid.listed, max(len(grid.tests), grid.distinct) + 2)]
+    sizes = [
+        keys_in(scan, access, width) for width in range(access.listed, max(len(access.tests), access.distinct) + 2)
+    ]
     jumps = accumulate((combinations for _, combinations in sizes), max)
     ways = [(max(0, count - 1), keys) for count, (keys, _) in zip(jumps, sizes[1:], strict=False)]
-    if len(grid.tests) <= grid.distinct + 1 and grid.distinct:
+    if len(access.tests) <= access.distinct + 1 and access.distinct:
         ways.append((estimated_rows(scan), 0))
     return min(ways, key=lambda way: way[0] * _JUMP + way[1] * _SIFTED)
 
@@ -373,12 +375,12 @@ def fraction_for(node: plan.Limit | plan.TiedLimit) -> float:
 def wanted_rows(counts: Sequence[Expression | None], knowledge: Knowledge | None) -> float:
     """The sum of a LIMIT and its OFFSET. If they are parameters, the plan gets variants for their values."""
     given = tuple(each for each in counts if each is not None)
-    values = (count.value if isinstance(count, Constant) else PAGE_ROWS for count in given)
-    guess = sum(max(0, value) if isinstance(value, int) else MOST_PAGE_ROWS for value in values)
+    values = (count.value if isinstance(count, Constant) else GUESSED_LIMIT for count in given)
+    guess = sum(max(0, value) if isinstance(value, int) else MOST_LIMIT for value in values)
     if knowledge is not None and not all(isinstance(each, Constant) for each in given) and are_known_at_start(given):
-        knowledge.asked[test := PageTest(given)] = guess / MOST_PAGE_ROWS
+        knowledge.asked[test := LimitTest(given)] = guess / MOST_LIMIT
         if test in knowledge.assumed:
-            return knowledge.assumed[test] * MOST_PAGE_ROWS
+            return knowledge.assumed[test] * MOST_LIMIT
     return guess
 
 

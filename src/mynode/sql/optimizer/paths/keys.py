@@ -10,7 +10,7 @@ With the path (a, b), conditions become points or ranges of keys:
     a < $1 AND a < now()                the range up to least($1, now())
     (a, b) > (1, 5), written as an OR   the ranges from (1, 5) to the end of (1), and after (1)
     a LIKE 'x%'                         the range from ('x') to ('y'), exclusive; see `loose_bounds`
-    b = 2, or a IN (1, 3) AND b > 5     a grid; see `grids`
+    b = 2, or a IN (1, 3) AND b > 5     a skip scan; see `skip_scans`
 
 An index on an expression serves conditions on this expression in the same way. A partial index can be read as a whole.
 """
@@ -84,7 +84,7 @@ def is_by_key(scan: plan.PathScan) -> bool:
     ranges = scan.access.ranges if isinstance(scan.access, plan.KeyRanges) else (scan.access,)
     if any(isinstance(each, plan.KeyRange) and not each.prefix for each in ranges):
         return False
-    if isinstance(scan.access, plan.KeyGrid) and not scan.access.listed:
+    if isinstance(scan.access, plan.SkipScan) and not scan.access.listed:
         return False
     return bool(outer_columns(scan))
 

@@ -44,7 +44,7 @@ def without_nulls(scan: plan.PathScan, conditions: Sequence[Expression]) -> plan
             access = plan.KeyRange((), None, None)
         case plan.KeyPoints((key,), ()):
             access = plan.KeyRange(key, None, None)
-        case plan.KeyGrid(tests) if len(tests) <= number or tests[number] is None:
+        case plan.SkipScan(tests) if len(tests) <= number or tests[number] is None:
             access = replace(access, tests=(*tests[:number], plan.KeyTest(()), *tests[number + 1 :]))
     return replace(scan, access=access, settled=(*scan.settled, test)) if number in never_null(access) else scan
 
@@ -89,7 +89,7 @@ def is_reversed(
 
 def first_in_order(access: plan.Access) -> int:
     """The number of the path's column with which the order of the rows begins."""
-    return max(_fixed(access), access.merged if isinstance(access, plan.KeyGrid) else 0)
+    return max(_fixed(access), access.merged if isinstance(access, plan.SkipScan) else 0)
 
 
 def _fixed(access: plan.Access) -> int:
@@ -102,7 +102,7 @@ def _fixed(access: plan.Access) -> int:
             return sum(1 for _ in takewhile(lambda values: len(set(values)) == 1, columns))
         case plan.KeyPoints((key,)):
             return len(key)
-        case plan.KeyGrid():
+        case plan.SkipScan():
             return access.fixed
     return 0
 
@@ -114,7 +114,7 @@ def never_null(access: plan.Access) -> Collection[int]:
             return range(_fixed(access) + 1)
         case plan.KeyPoints(keys, null_ordinals):
             return set(range(len(keys[0]))).difference(null_ordinals)
-        case plan.KeyGrid(tests):
+        case plan.SkipScan(tests):
             return {number for number, test in enumerate(tests) if test is not None and not test.is_null}
     return ()
 

@@ -3,16 +3,16 @@
 | path | for |
 |---|---|
 | the whole table | any conditions |
-| points, ranges or a grid of the primary key or an index (`keys`, `grids`) | comparisons |
+| points, ranges or a skip scan of the primary key or an index (`keys`, `skip_scans`) | comparisons |
 | the search of an inverted index | `@>`, `@@` and the like |
 | a union of paths, without the rows that several find | `a = 1 OR b = 2` |
 | a look-up for each element of an array | `a = ANY ($1)` |
 | any scan of an ordered path, forwards or backwards (`orders`, `labels`) | an order |
 | a loose scan, which jumps from group to group | the first row of each group |
-| the keys of a page first, and then its rows (late materialization) | a cut of wide rows |
+| the keys of the first rows, and then these rows (late materialization) | a cut of wide rows |
 
 Planning is Python, so the commonest queries have a direct way without estimates: the look-up of a unique key, and a
-scan that reads nothing but the rows of a page. Their plans hold for all data, and are never made again.
+scan that reads nothing but the rows of a LIMIT. Their plans hold for all data, and are never made again.
 """
 
 from __future__ import annotations
@@ -30,12 +30,12 @@ from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has_statistics
 from mynode.sql.optimizer.normalize.join_arrays import elements_of
 from mynode.sql.optimizer.paths.goals import Firsts, Goal, Order
-from mynode.sql.optimizer.paths.grids import first_of_groups, grid_scans, merged_scans
 from mynode.sql.optimizer.paths.keys import by_address, scans_of_path, unique_point, with_filter
 from mynode.sql.optimizer.paths.labels import by_labels
 from mynode.sql.optimizer.paths.orders import ordered_by, without_nulls
 from mynode.sql.optimizer.paths.plans import filter_of, union_of, with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations, cheapest
+from mynode.sql.optimizer.paths.skip_scans import first_of_groups, merged_scans, skip_scans
 from mynode.sql.optimizer.paths.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.optimizer.rewriting import column_for, with_key
 from mynode.sql.plan.expressions import (
@@ -90,7 +90,7 @@ class Table(Relation):
 
     def _is_exact(self, scan: plan.PathScan) -> bool:
         """Whether each key that it reads is a row of the result."""
-        return not isinstance(scan.access, plan.KeyGrid) and with_filter(scan, self._conditions) is scan
+        return not isinstance(scan.access, plan.SkipScan) and with_filter(scan, self._conditions) is scan
 
     @override
     def paths(self, goal: Goal) -> Iterator[plan.QueryNode]:
@@ -133,7 +133,7 @@ class Table(Relation):
 
     @cached_property
     def _keyed(self) -> list[plan.PathScan]:
-        """The scans of a part of the table. Those of partial indexes and grids come first, and so win a tie."""
+        """The scans of a part of the table. Those of partial indexes and skip scans come first, and so win a tie."""
         scan, conditions = self._scan, self._conditions
         if not conditions:
             return []
@@ -142,7 +142,7 @@ class Table(Relation):
             is_first_named = not named.isdisjoint(columns_in(usable.keys[0]))
             longest = (is_first_named and with_primary_key(scan, usable)) or usable
             if not named.isdisjoint(columns_of(longest.keys[1:])):
-                found += grid_scans(scan, usable, conditions)
+                found += skip_scans(scan, usable, conditions)
             if is_first_named or usable.is_partial:
                 found += scans_of_path(scan, usable, conditions)
         found += filter(None, (by_address(scan, conditions),))
@@ -233,7 +233,7 @@ class Table(Relation):
                 yield ordered
 
     def _fetching_late(self, goal: Goal) -> Iterator[plan.QueryNode]:
-        """A plan that cuts the page from the columns that choose its rows, and then looks these rows up."""
+        """A plan that cuts the rows by the columns that choose them, and then looks the first ones up."""
         scan, path = self._scan, primary_path(self._scan.table)
         if self._is_part or scan.table_rows <= plan.UNKNOWN_ROWS or not goal.order or goal.cut is None or goal.cut.ties:
             return
@@ -249,15 +249,15 @@ class Table(Relation):
         unused = frozenset(at for at, column in enumerate(scan.table_columns) if column not in choosing)
         if unused - scan.unused:
             copies = tuple(column_for(ColumnValue(column)) for column in key)
-            page = self._part(self._conditions, replace(scan, unused=unused)).best(goal)
-            keys = plan.Project(page, tuple(map(ColumnValue, key)), copies)
+            first = self._part(self._conditions, replace(scan, unused=unused)).best(goal)
+            keys = plan.Project(first, tuple(map(ColumnValue, key)), copies)
             row = replace(scan, path=path, access=plan.KeyPoints((tuple(map(OuterValue, copies)),)))
-            yield plan.LookupJoin(plan.JoinKind.INNER, keys, row, estimated_rows(page))
+            yield plan.LookupJoin(plan.JoinKind.INNER, keys, row, estimated_rows(first))
 
 
 def _is_part_of_table_scan(scan: plan.PathScan) -> bool:
     """Whether it reads some of the rows that a scan of the whole table would, and in the same way."""
-    is_range = scan.path is not None and scan.path.is_primary and not isinstance(scan.access, plan.KeyGrid)
+    is_range = scan.path is not None and scan.path.is_primary and not isinstance(scan.access, plan.SkipScan)
     return is_range or scan.search is not None
 
 
