@@ -92,7 +92,8 @@ class _Uses:
     """How a plan uses its columns.
 
     Attributes:
-        fixed: they must stay columns, because they are passed on or are outer values.
+        fixed: they must stay columns, because they are passed on, are outer values, or are used after an outer join
+            has padded them with NULLs.
     """
 
     def __init__(self, top: plan.QueryNode) -> None:
@@ -103,6 +104,12 @@ class _Uses:
                 self.fixed.update(node.columns)
             elif isinstance(node, (plan.SetOperation, plan.Recursion)):
                 self.fixed.update(node.left.columns, node.right.columns)
+            elif isinstance(node, (plan.Join, plan.LookupJoin)) and node.kind in (
+                plan.JoinKind.LEFT,
+                plan.JoinKind.FULL,
+            ):
+                padded = node.columns if node.kind is plan.JoinKind.FULL else node.right.columns
+                self.fixed.update(self._users.keys() & padded)  # The nodes above have been visited.
             for part in (part for value in expressions(node) for part in walk(value)):
                 if isinstance(part, OuterValue):
                     self.fixed.add(part.column)
