@@ -133,6 +133,8 @@ def main() -> None:
     parser.add_argument("--customers", type=int, default=20_000, help="the scale (default: %(default)s)")
     parser.add_argument("--lines", type=int, default=15, help="how many queries to list (default: %(default)s)")
     options = parser.parse_args()
+    if not all((options.tree / part).is_dir() for part in ("src/mynode", "tests/support")):
+        parser.error("the other tree needs src/mynode and tests/support")
     trees = Path(__file__).parents[1], options.tree.resolve()
     sides = [ProcessPoolExecutor(1, get_context("spawn"), _enter, (tree,)) for tree in trees]
     with sides[0], sides[1]:
