@@ -9,14 +9,15 @@ from typing import assert_never
 from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, NoActiveTransactionError
 from mynode.mvcc.transaction import Transaction
 from mynode.session.api import Completion, Notice, Portal, StatementRequest
-from mynode.session.cursors import Cursor, query_of
+from mynode.session.cursors import query_of
 from mynode.session.effects import OpenFreshView
 from mynode.session.runner import Collected, Runner, as_of, refuse_as_of
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, Memory
-from mynode.sql.execution.cursors import SuspendedQuery
+from mynode.sql.execution.cursor import Cursor
+from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import FetchFrom

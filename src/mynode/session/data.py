@@ -18,14 +18,12 @@ state that it knows.
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Hashable, Iterator, Mapping, Sequence
+from collections.abc import Hashable, Iterator, Mapping
 from contextlib import contextmanager
 from contextvars import Context, copy_context
 from dataclasses import replace
 from datetime import tzinfo
 from functools import lru_cache
-from itertools import starmap
 from random import Random
 from typing import Final
 
@@ -52,7 +50,7 @@ from mynode.relation.references import IS_REPLICA
 from mynode.relation.roles import FIRST_IDENTITY, FOR_SUPERUSERS, ROW_SECURITY, SUPERUSER, Identity, use_identity
 from mynode.session.api import ColumnInfo, TransactionStatus
 from mynode.session.backends import Backends
-from mynode.session.cursors import Cursor, Cursors
+from mynode.session.cursors import Cursors
 from mynode.session.host import Host
 from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
@@ -87,18 +85,16 @@ from mynode.sql.binding.privileges import (
     may_become_superuser,
 )
 from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
-from mynode.sql.execution.context import Memory
-from mynode.sql.execution.cursors import SuspendedQuery
+from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
-from mynode.sql.syntax.ast import FetchFrom
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
 from mynode.transactions.held_locks import HeldLocks, NodeLocks
 from mynode.transactions.large_commits import take_index
 from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
-from mynode.values.types import Row, SqlType
+from mynode.values.types import Row
 
 _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
@@ -367,26 +363,11 @@ class SessionData:
         """See `SessionSettings.current_keys`."""
         return self.cursors.find(name).current_keys()
 
-    def adopt_cursor(
-        self,
-        name: str,
-        columns: Sequence[tuple[str, SqlType]],
-        rows: Iterator[list[Row]],
-        position: int,
-        rest: SuspendedQuery | None,
-        *,
-        has_keys: bool,
-    ) -> bool:
+    def adopt_cursor(self, name: str, cursor: Cursor) -> bool:
         """See `SessionSettings.adopt_cursor`. Raises `DuplicateCursorError`."""
         if self.block is None:
             return False
         self.cursors.check_free(name)
-        memory = Memory() if rest is None else rest.memory
-        cursor = Cursor(rest, tuple(starmap(ColumnInfo.of, columns)), memory)
-        cursor.add(rows)
-        cursor.has_keys = has_keys
-        cursor.scrolls = True
-        deque(cursor.fetch(FetchFrom.START, position), 0)
         self.cursors.add(name, cursor)
         return True
 

@@ -30,13 +30,13 @@ from mynode.mvcc.transaction import Transaction
 from mynode.session import copying, group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.cursor_control import compute
-from mynode.session.cursors import Cursor
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, refuse_as_of
 from mynode.session.settings import Settings
 from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
+from mynode.sql.execution.cursor import Cursor
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 

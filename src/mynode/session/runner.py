@@ -59,7 +59,7 @@ from mynode.session.api import (
     check_columns,
 )
 from mynode.session.attempts import NeedsSessionError, settings_for_attempts
-from mynode.session.cursors import Cursor, query_of
+from mynode.session.cursors import query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
 from mynode.session.plans import Plans
@@ -72,6 +72,7 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext, Export, map_batches
+from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure

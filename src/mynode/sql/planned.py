@@ -38,7 +38,7 @@ from mynode.sql.binding.session_context import SessionContext, in_session, sessi
 from mynode.sql.binding.whole_types import deep
 from mynode.sql.build import StatementBuilder as Builder
 from mynode.sql.ddl.dependents import with_dependents
-from mynode.sql.execution import copied, cursors, literal_casts
+from mynode.sql.execution import copied, literal_casts, suspended
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
@@ -178,7 +178,7 @@ def plan_statement(
         execute = variants.around(builder.statement(node), bound, knowledge)
         if parts := cursor_parts(bound.input) if isinstance(bound, plan.Select) else None:
             build_source = partial(variants.compiled, knowledge=knowledge)
-            execute = cursors.in_portions(execute, parts, _plan_columns(node), build_source)
+            execute = suspended.in_portions(execute, parts, _plan_columns(node), build_source)
         if catalog.has_partitions or (isinstance(node, plan.CreateTable) and node.table.partitioning):
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if empty := [table for table in tables.used.values() if not table.is_populated]:

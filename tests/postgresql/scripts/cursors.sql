@@ -180,3 +180,37 @@ SELECT opened('c');
 --> [c]
 TABLE mail;
 --> [1]
+
+-- The same through parameters, views, joins, partitions and padded texts.
+DELETE FROM mail;
+CREATE VIEW named AS SELECT id, upper(name)::char(6) AS name FROM person;
+CREATE TABLE part (id int PRIMARY KEY) PARTITION BY RANGE (id);
+CREATE TABLE part_all PARTITION OF part DEFAULT;
+INSERT INTO part VALUES (1), (2), (3), (4);
+CREATE FUNCTION after(c refcursor, low int) RETURNS refcursor LANGUAGE plpgsql AS $$ BEGIN OPEN c FOR SELECT name, send(id + low) FROM named JOIN part USING (id) WHERE low IS NULL OR id > low ORDER BY id FOR UPDATE; MOVE c; RETURN c; END $$;
+BEGIN;
+SELECT after('c', 1);
+--> [c]
+FETCH c;
+--> [P3    |4]
+SELECT count(*) < 3 FROM mail;
+--> [t]
+FETCH ALL FROM c;
+--> [P4    |5]
+ROLLBACK;
+CREATE FUNCTION first_after(low int) RETURNS text LANGUAGE plpgsql AS $$ DECLARE c CURSOR FOR SELECT name, send(id + low) FROM named WHERE id = ANY (ARRAY[low + 1, low + 2]) ORDER BY id; r record; BEGIN OPEN c; FETCH c INTO r; RETURN r; END $$;
+SELECT first_after(4);
+--> [("P5    ",9)]
+DELETE FROM mail RETURNING id;
+--> [9]
+
+-- A later definition does not change what a cursor returns.
+BEGIN;
+DECLARE c CURSOR FOR SELECT id, random() < 2 FROM named ORDER BY id FOR SHARE;
+FETCH c;
+--> [1|t]
+CREATE TABLE later (id int);
+CREATE OR REPLACE VIEW named AS SELECT -id AS id, name::char(6) FROM person;
+FETCH c;
+--> [2|t]
+ROLLBACK;

@@ -17,8 +17,8 @@ from mynode.base.sql_errors import (
     NoActiveTransactionError,
 )
 from mynode.session.api import Portal, StatementReply
-from mynode.session.cursors import Cursor
 from mynode.sql.execution.context import Execution, Memory
+from mynode.sql.execution.cursor import Cursor
 from mynode.sql.plan.result import Completion
 from mynode.sql.syntax.ast import FetchFrom
 from tests.support.sql_sessions import LocalSession, SessionDatabase
@@ -159,7 +159,7 @@ def test_every_walk_goes_as_in_a_list(count: int, batch: int, walk: list[tuple[F
 
 
 def test_a_cursor_fetches_the_rest_at_once_when_it_has_too_many_rows_to_remember(session, monkeypatch) -> None:
-    monkeypatch.setattr("mynode.sql.execution.cursors.MAX_ROW_LOCKS", 2)
+    monkeypatch.setattr("mynode.sql.execution.suspended.MAX_ROW_LOCKS", 2)
     for sql in "CREATE SEQUENCE s", "BEGIN", "DECLARE c CURSOR FOR SELECT nextval('s') FROM t FOR UPDATE":
         session.execute(sql)
     assert (numbers(session, "FETCH 2 c"), numbers(session, "SELECT currval('s')")) == ([1, 2], [2])

@@ -231,7 +231,7 @@ class ExecutionContext(Struct):
     def current_keys(self, cursor: str) -> Row | None:
         """Like `SessionSettings.current_keys`, also for the cursors of routines."""
         own = None if self.routines is None else self.routines.activation.cursors.get(cursor)
-        return settings_of(self).current_keys(cursor) if own is None else own.current_keys
+        return settings_of(self).current_keys(cursor) if own is None else own.cursor.current_keys()
 
     def is_replica(self) -> bool:
         """See `IS_REPLICA`. The privilege is checked here, because a setting can come from many places."""

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import uuid
-from collections.abc import Callable, Iterator, Sequence
+from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
 from datetime import date, datetime
@@ -27,7 +27,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Failure, Function
 from mynode.values.time_zones import session_zone, to_local
-from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row, SqlType
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
 
 _READ_ONLY: Final = "transaction_read_only"
 
@@ -104,24 +104,8 @@ class SessionSettings(Protocol):
     def current_keys(self, name: str) -> Row | None:
         """The keys of the rows on which a cursor stands; None if it is on none. Raises `InvalidCursorNameError`."""
 
-    def adopt_cursor(
-        self,
-        name: str,
-        columns: Sequence[tuple[str, SqlType]],
-        rows: Iterator[list[Row]],
-        position: int,
-        rest: Any,
-        *,
-        has_keys: bool,
-    ) -> bool:
-        """Let the client fetch these rows from a position on, in its transaction. Returns whether it has one.
-
-        Raises `DuplicateCursorError`.
-
-        Args:
-            rest: the `execution.cursors.SuspendedQuery` that computes further rows, or None.
-            has_keys: the rows have a last value beyond `columns`; see `ast.Query.with_keys`.
-        """
+    def adopt_cursor(self, name: str, cursor: Any) -> bool:
+        """Keep a routine's `Cursor` for the client, if a transaction is open. Raises `DuplicateCursorError`."""
 
     def begin_temporary(self, random: Random) -> None:
         """Give the session a schema for temporary objects."""

@@ -5,7 +5,7 @@
     source    SELECT name, id, key FROM person WHERE is_new        has no effects, so it may read ahead
     rest      name, send(id), and the lock on key                  is computed for the fetched rows only
 
-`execution.cursors` runs the two parts.
+`execution.suspended` runs the two parts.
 """
 
 from __future__ import annotations

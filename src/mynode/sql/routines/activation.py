@@ -37,7 +37,7 @@ from mynode.sql.syntax import ast
 if TYPE_CHECKING:
     from mynode.sql.routines.frames import Frame
     from mynode.sql.routines.invocation import Instance
-    from mynode.sql.routines.plpgsql.cursors import Cursor
+    from mynode.sql.routines.plpgsql.cursors import RoutineCursor
     from mynode.sql.routines.segments import Rest
 
 _FRAMES_SHOWN = 20
@@ -69,7 +69,7 @@ class Activation:
     def __init__(self, transaction: Transaction) -> None:
         self.transaction = transaction
         self.frames: list[Frame] = []
-        self.cursors: dict[str, Cursor] = {}
+        self.cursors: dict[str, RoutineCursor] = {}
         self.changing: list[Table] = []
         self.altering: list[Table] = []
         self.allowed: set[tuple[int, str]] = set()
@@ -185,9 +185,9 @@ def with_routines(
                     completion = to_end(execute, context, running, batches)
                 if own_deferral is not None and own_deferral.has_notes:
                     own_deferral.settle(context, at_end=True)
-            for name, cursor in activation.cursors.items() if is_outermost else ():
-                if cursor.is_for_caller and context.settings is not None:
-                    cursor.hand_over(name, context.settings)
+            for name, cursor in list(activation.cursors.items()) if is_outermost else ():
+                if cursor.is_for_caller and context.settings and context.settings.adopt_cursor(name, cursor.cursor):
+                    del activation.cursors[name]
         finally:
             for cursor in activation.cursors.values() if is_outermost else ():
                 cursor.close()

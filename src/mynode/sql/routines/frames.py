@@ -37,9 +37,9 @@ from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.engine import PreparedStatement, nested
 from mynode.sql.execution.context import ExecutionContext, Memory
-from mynode.sql.execution.cursors import SuspendedQuery
+from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.functions.system import HAS_SET, refresh, settings_of
-from mynode.sql.plan.result import Completion
+from mynode.sql.plan.result import ColumnInfo, Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use
 from mynode.sql.routines.compiled import Compiled, Simple, compile_expression, keep, kept
@@ -81,7 +81,8 @@ class Result(Frozen):
 
     Attributes:
         rows: at least the first two, unless they went into a `Sink`.
-        has_keys: the rows have a last value beyond `names`; see `ast.Query.with_keys`.
+        columns: those of a planned statement, as a client sees them. With `ast.Query.with_keys`, they and the rows have
+            one more than `names`.
         rest: see `OPENS`. None if the statement has run to its end.
     """
 
@@ -89,7 +90,7 @@ class Result(Frozen):
     types: Sequence[SqlType]
     rows: list[Row]
     completion: Completion
-    has_keys: bool = False
+    columns: tuple[ColumnInfo, ...] = ()
     rest: OpenQuery | None = None
 
 
@@ -354,8 +355,8 @@ class Frame:
                 refresh(self.context)
                 self.context.forget_results()
             if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
-                return Result(names[:-1], column_types[:-1], rows, completion, has_keys=True, rest=rest)
-            return Result(names, column_types, rows, completion, rest=rest)
+                return Result(names[:-1], column_types[:-1], rows, completion, prepared.columns, rest)
+            return Result(names, column_types, rows, completion, prepared.columns, rest)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:
@@ -384,7 +385,7 @@ class Frame:
                 return batch is not None
 
             return OpenQuery(read, execution.close)
-        query = prepared.suspended(context.parameters, Memory())
+        query = prepared.suspended(context.parameters, self.activation.memory)
 
         def compute(count: float) -> bool:
             own = self._new_context(())

@@ -40,7 +40,7 @@ from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.frames import OPENS, Frame, Result, Sink
 from mynode.sql.routines.plpgsql import extra_checks, nodes
 from mynode.sql.routines.plpgsql.conditions import codes_of, is_sqlstate, matches
-from mynode.sql.routines.plpgsql.cursors import Cursor
+from mynode.sql.routines.plpgsql.cursors import RoutineCursor
 from mynode.sql.routines.plpgsql.variables import AS_BOOLEAN, AS_INTEGER, AS_TEXT, Layout, Variables
 from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.routines.subtransactions import Subtransaction
@@ -352,24 +352,23 @@ class Interpreter:
         else:
             name, cursor = None, self._cursor_for(node.query)
         names, types, width = cursor.names, cursor.types, len(cursor.names)
+        rows = cursor.cursor.rows
 
         def assign(variables: Variables, row: Row | None) -> None:
             if name is not None:
-                cursor.move("forward", 1)
+                cursor.fetch(ast.FetchFrom.HERE, 1)
             variables.assign_row(node.targets, row and row[:width], names, types)
 
         def more() -> bool:
-            before = len(cursor.rows)
-            cursor.compute(before + (1 if is_exact else _LATER_ROWS if before else _FIRST_ROWS))
-            return len(cursor.rows) > before
+            return cursor.compute(1 if is_exact else _LATER_ROWS if rows else _FIRST_ROWS)
 
         session = self._frame.context.settings
         is_exact = name is not None or (session is not None and session.segment is not None)
         cursor.is_in_loop, goes_on = True, False
         try:
-            if not more():
+            if not (rows or more()):
                 assign(self._variables, None)
-            return self._repeat(node, cursor.rows, assign, more=more)
+            return self._repeat(node, rows, assign, more=more)
         except Suspension:
             cursor.compute(inf)
             goes_on = True  # Any later segment can run again, so the rows last until nothing refers to them.
@@ -502,13 +501,8 @@ class Interpreter:
             raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
         return result
 
-    def _cursor_for(self, query: nodes.Query) -> Cursor:
-        spool: Spool[Row] = Spool(self._frame.activation.memory, loads=1)
-        try:
-            return Cursor(self._query(query, lambda rows, _names, _types: spool.add(rows), OPENS), spool)
-        except BaseException:
-            spool.close()
-            raise
+    def _cursor_for(self, query: nodes.Query) -> RoutineCursor:
+        return RoutineCursor(lambda into: self._query(query, into, OPENS), self._frame.activation.memory)
 
     def _perform(self, node: nodes.Perform) -> None:
         self._row_count = self._frame.execute(node.query).completion.rows_affected
@@ -584,7 +578,7 @@ class Interpreter:
     def _open_statement(self, node: nodes.Open) -> None:
         self._open(node)
 
-    def _cursor(self, slot: int) -> Cursor:
+    def _cursor(self, slot: int) -> RoutineCursor:
         name = self._frame.values[slot]
         if name is None:
             raise NullValueNotAllowedError(f'cursor variable "{self._program.variables[slot].name}" is null')
@@ -596,10 +590,10 @@ class Interpreter:
     def _fetch(self, node: nodes.Fetch) -> None:
         cursor = self._cursor(node.cursor)
         by = self._integer(node.count, "cursor position") if isinstance(node.count, Sql) else node.count
-        self._row_count = cursor.move(node.direction, by)
+        self._row_count, row = cursor.fetch(ast.FetchFrom(node.direction), by)
         self._set_found(self._row_count > 0)
         if node.targets:
-            self._variables.assign_row(node.targets, cursor.row, cursor.names, cursor.types)
+            self._variables.assign_row(node.targets, row, cursor.names, cursor.types)
 
     def _close(self, node: nodes.Close) -> None:
         self._cursor(node.cursor).close()
