@@ -51,6 +51,15 @@ async def test_changed_rows_do_not_stretch_a_limit(nursery, autojump_clock):
         assert await a("FETCH ALL c") == [3]
 
 
+@pytest.mark.parametrize(("page", "rest"), [("OFFSET 1", [3, 4, 5]), ("LIMIT 9", [2, 3, 5])])
+async def test_deleted_rows_do_not_shorten_a_page(nursery, autojump_clock, page, rest):
+    """With an OFFSET, all rows are locked at once."""
+    async with users(nursery, *TABLE) as (_, (a, b, _)):
+        await a(*declare(f"SELECT id FROM t ORDER BY id {page} FOR UPDATE"), "SAVEPOINT s", "FETCH c", "ROLLBACK TO s")
+        await b("DELETE FROM t WHERE id IN (SELECT id FROM t WHERE id IN (1, 4) FOR UPDATE SKIP LOCKED)")
+        assert await a("FETCH ALL c") == rest
+
+
 async def test_a_busy_or_changed_row_is_an_error_of_its_fetch(nursery, autojump_clock):
     async with users(nursery, *TABLE, level="repeatable read") as (_, (a, b, c)):
         await b("BEGIN", "UPDATE t SET n = 0 WHERE id = 2")

@@ -214,3 +214,15 @@ CREATE OR REPLACE VIEW named AS SELECT -id AS id, name::char(6) FROM person;
 FETCH c;
 --> [2|t]
 ROLLBACK;
+
+-- A value sees the setting that a call to its left has changed for the same row.
+DO $$ DECLARE r record; BEGIN FOR r IN SELECT set_config('my.id', id::text, true), current_setting('my.id', true) AS seen FROM generate_series(1, 3) id LOOP PERFORM send(r.seen::int); END LOOP; END $$;
+DELETE FROM mail RETURNING id;
+--> [1]
+--> [2]
+--> [3]
+
+BEGIN READ ONLY;
+DECLARE c CURSOR FOR SELECT id FROM person FOR UPDATE;
+--> ERROR 25006
+ROLLBACK;

@@ -50,7 +50,7 @@ class _Built(Frozen):
     source: Execute
     finish: RowsFunction
     keys: tuple[int, ...]
-    is_limited: bool
+    counts: Callable[[ExecutionContext], Row]
 
 
 def in_portions(
@@ -61,7 +61,7 @@ def in_portions(
     @cache
     def built() -> _Built:
         finish = Compiler(parts.source.columns).rows(And(parts.locks) if parts.locks else None, parts.values)
-        return _Built(build(plan.Select(parts.source)), finish, parts.keys, parts.is_limited)
+        return _Built(build(plan.Select(parts.source)), finish, parts.keys, Compiler().row_counts(parts.limit, None))
 
     def run(context: ExecutionContext) -> Execution:
         query: SuspendedQuery | None = context.kept.get(SuspendedQuery)
@@ -114,6 +114,8 @@ class SuspendedQuery:
 
     def rows(self, built: _Built, context: ExecutionContext) -> Iterator[list[Row]]:
         """The operator for the rows of the portion; only for `in_portions`."""
+        if built.keys:
+            context.transaction.check_writable("SELECT with a locking clause", is_harmless=True)
         source = self._source = self._source or _Source(built, context, self.memory)
         context.before = source.as_opened(context.transaction)
         for batch in source.take(self._wanted, context):
@@ -256,26 +258,15 @@ class _Source:
         self._batches = self._unseen(seen)
 
     def _unseen(self, seen: Counter[Row]) -> Generator[list[Row]]:
-        """The rows of the new run that were not taken before.
-
-        Changed rows can push taken ones out of a LIMIT. So under a LIMIT, a new row is delivered only once the run has
-        returned as many rows as the cursor then has.
-        """
-        room = -seen.total() if self._built.is_limited else inf
-        with Spool[Row](self._memory) as new:
-            delivered = 0
-            for batch in self._run:
-                rows = []
-                for row in batch:
-                    if seen[keys := self._keys(row)]:
-                        seen[keys] -= 1
-                    else:
-                        rows.append(row)
-                if room == inf:
-                    yield rows
-                    continue
-                new.add(rows)
-                room += len(batch)
-                if rows := new[delivered : max(0, int(room))]:
-                    delivered += len(rows)
-                    yield rows
+        """The rows of the new run that were not taken before. Those count towards a LIMIT, even if they are missing."""
+        limit, _ = self._built.counts(self._context)
+        room = max(0, limit - seen.total()) if isinstance(limit, int) else None
+        for batch in self._run:
+            rows = []
+            for row in batch:
+                if seen[keys := self._keys(row)]:
+                    seen[keys] -= 1
+                else:
+                    rows.append(row)
+            yield rows[:room]
+            room = room and max(0, room - len(rows))

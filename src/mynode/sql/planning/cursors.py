@@ -15,8 +15,9 @@ from dataclasses import replace
 from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.functions.row_locks import LOCKS
+from mynode.sql.functions.row_versions import ADDRESS, CURSOR_ROWS, XMIN
 from mynode.sql.plan.effects import is_volatile, plan_is_volatile
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, columns_of
+from mynode.sql.plan.expressions import Call, ColumnValue, Expression, columns_of, is_steady, walk
 from mynode.sql.plan.parts import nodes
 
 
@@ -27,20 +28,21 @@ class CursorParts(Frozen):
         keys: the ordinals of the columns with the keys of the locked rows.
         locks: for each key, the call that notes its lock.
         values: the select list.
-        is_limited: whether the source has a LIMIT.
+        limit: the source's LIMIT, if it has locks and one.
     """
 
     source: plan.QueryNode
     keys: tuple[int, ...]
     locks: tuple[Call, ...]
     values: tuple[Expression, ...]
-    is_limited: bool
+    limit: Expression | None
 
 
 def cursor_parts(node: plan.QueryNode) -> CursorParts | None:
     """The parts of a query that is not optimized yet.
 
     None if it has no locks and no volatile calls, or has some elsewhere than in its own locking clause and select list.
+    A query with locks has none either if it has an OFFSET or WITH TIES.
     """
     if isinstance(node, plan.With):
         parts = None if plan_is_volatile(node.query) else cursor_parts(node.input)
@@ -54,20 +56,35 @@ def cursor_parts(node: plan.QueryNode) -> CursorParts | None:
     outputs = below if locks else node
     if not isinstance(outputs, plan.Project) or (locks and node.columns != outputs.columns[:shown]):
         return None
-    volatile = list(filter(is_volatile, outputs.values))
-    if not (locks or volatile) or plan_is_volatile(outputs.input):
+    has_effects = any(map(is_volatile, outputs.values))
+    if not (locks or has_effects) or plan_is_volatile(outputs.input):
         return None
-    operands, below_outputs = columns_of(volatile), list(nodes(outputs.input))
-    if any(isinstance(each, plan.Apply) and each.column in operands for each in below_outputs):
+    late = [value for value in outputs.values if is_volatile(value) or (has_effects and _sees_effects(value))]
+    operands = columns_of(late)
+    if any(isinstance(each, plan.Apply) and each.column in operands for each in nodes(outputs.input)):
         return None  # A CASE in the select list may decide whether the sub-query runs.
+    page = outputs.input
+    while isinstance(page, plan.Apply):
+        page = page.input
+    limit = None
+    if locks and isinstance(page, (plan.Limit, plan.TiedLimit)):
+        if isinstance(page, plan.TiedLimit) or page.offset or (page.limit and not is_steady(page.limit)):
+            return None  # If the source had to start again, it could not tell which rows are left.
+        limit = page.limit
     pairs = list(zip(outputs.columns, outputs.values, strict=True))
-    computed = {column: value for column, value in pairs if value not in volatile}
+    computed = {column: value for column, value in pairs if value not in late}
     computed |= {column: ColumnValue(column) for column in sorted(operands, key=lambda column: column.id)}
     columns = tuple(computed)
     return CursorParts(
         plan.Project(outputs.input, tuple(computed.values()), columns),
         tuple(columns.index(key) for lock in locks for key in columns_of([lock])),
         tuple(locks),
-        tuple(value if value in volatile else ColumnValue(column) for column, value in pairs[:shown]),
-        any(isinstance(each, (plan.Limit, plan.TiedLimit)) for each in below_outputs),
+        tuple(value if value in late else ColumnValue(column) for column, value in pairs[:shown]),
+        limit,
     )
+
+
+def _sees_effects(value: Expression) -> bool:
+    """Whether it may see what a volatile call has changed, as `current_setting` does. A row's version cannot."""
+    functions = [part.function for part in walk(value) if isinstance(part, Call) and part.function.takes_context]
+    return bool(functions) and not any(each in (*XMIN, *ADDRESS, CURSOR_ROWS) for each in functions)

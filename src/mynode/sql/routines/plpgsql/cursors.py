@@ -39,7 +39,7 @@ class RoutineCursor:
             raise
         self.names, self.types, self._rest = result.names, result.types, result.rest
         cursor.columns = result.columns or tuple(map(ColumnInfo.of, self.names, self.types))
-        cursor.scrolls, cursor.query = True, result.rest and result.rest.query
+        cursor.scrolls, cursor.query = True, None if result.rest is None else result.rest.query
         if len(cursor.columns) > len(self.names):
             cursor.hide_keys()
 
