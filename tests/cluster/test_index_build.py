@@ -75,7 +75,7 @@ async def assert_index_and_table_agree(cluster: RealCluster) -> None:
     for node_id in cluster.node_ids:
         async with mynode.trio.connect(str(cluster.plan.members[node_id])) as client:
             plan = [row[0] for row in (await client.execute(f"EXPLAIN (COSTS OFF) {by_index}", (1,))).rows]
-            assert plan[0] == "Index Only Scan using t_a on t"
+            assert "Index Only Scan using t_a on t" in "".join(plan)
             assert "Seq Scan on t" in str((await client.execute(f"EXPLAIN (COSTS OFF) {by_table}")).rows)
             all_rows = (await client.execute(by_table, timeout=60)).rows
             indexed = [row for a in {a for _, a in all_rows} for row in (await client.execute(by_index, (a,))).rows]

@@ -22,8 +22,8 @@ from mynode.sql.execution import (
     dependent_join,
     function_rows,
     grouping,
+    hashed_subplan,
     index_expressions,
-    kept_filter,
     lookups,
     merge,
     numbered_rows,
@@ -148,8 +148,8 @@ class QueryBuilder:
             case physical.Recursion():
                 row_key = _whole_rows(node.columns) if node.distinct else None
                 return recursion.recursive(built[node.left], built[node.right], node.last.id, row_key)
-            case physical.KeptFilter():
-                return _kept_filter(node, built[node.input])
+            case physical.HashedSubplan():
+                return _hashed_subplan(node, built[node.input])
             case physical.Apply():
                 return dependent_join.dependent_join(node, built[node.input], built[node.subquery])
             case physical.InitPlan():
@@ -227,14 +227,14 @@ def _set_operation(node: physical.SetOperation, left: Batches, right: Batches) -
     return set_operations.matched(left, right, *keys, keep=node.operator is plan.SetOperator.INTERSECT)
 
 
-def _kept_filter(node: physical.KeptFilter, source: Batches) -> Batches:
+def _hashed_subplan(node: physical.HashedSubplan, source: Batches) -> Batches:
     columns = node.columns
-    lookup = kept_filter.Lookup(
+    lookup = hashed_subplan.Lookup(
         Compiler(columns).join_keys([inner for inner, _ in node.keys]) if node.keys else None,
         Compiler().join_keys([outer for _, outer in node.keys]) if node.keys else None,
         None if node.rest is None else Compiler(columns).rows(node.rest, None),
     )
-    return kept_filter.kept_filter(source, Compiler(columns).rows(node.condition, None), lookup, node.rows)
+    return hashed_subplan.hashed_subplan(source, Compiler(columns).rows(node.condition, None), lookup, node.rows)
 
 
 def _aggregate(node: physical.Aggregate, source: Batches) -> Batches:

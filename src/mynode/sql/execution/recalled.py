@@ -22,11 +22,12 @@ from typing import Final
 from mynode.base.limits import KIB
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Implementation
+from mynode.sql.plan.effects import may_change_unseen
 from mynode.sql.plan.expressions import Call, Case, Coalesce, Constant, IsNull, OuterValue, ParameterValue, walk
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import BOOLEAN, INTEGERS, TEXT, UUID, VARCHAR, Category, Row, Value
 
-EXACT_TYPES: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
+_EXACT_TYPES: Final = frozenset((BOOLEAN, *INTEGERS, TEXT, VARCHAR, UUID))
 """Types whose equal values are the same in every respect."""
 _MOST_RESULTS: Final = 256
 _LONG_BYTES: Final = 4 * KIB
@@ -37,7 +38,7 @@ def can_be_recalled(call: Call) -> bool:
     """Whether equal arguments have the same result, and that is worth keeping."""
     function = call.function
     is_stable = function.routine is not None and function.takes_context and not function.volatile
-    return is_stable and all(argument.type in EXACT_TYPES for argument in call.arguments)
+    return is_stable and all(argument.type in _EXACT_TYPES for argument in call.arguments)
 
 
 def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool = False) -> bool:
@@ -50,8 +51,11 @@ def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool 
     for part in parts:
         if isinstance(part, Call):
             function = part.function
-            may_change = function.volatile or function.name.startswith("pg_")  # such as pg_sequence_last_value
-            if function.routine or may_change or (function.name == "current_setting" and not in_condition):
+            if (
+                function.routine
+                or may_change_unseen(function)
+                or (function.name == "current_setting" and not in_condition)
+            ):
                 return False
         elif isinstance(part, OuterValue):
             if not for_outer_row:

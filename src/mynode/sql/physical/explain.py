@@ -135,7 +135,7 @@ class Explanation(Frozen):
                 return Shown(f"CTE Scan on {node.name}")
             case physical.Compute():
                 return self._computed(node, node.condition, node.values)
-            case physical.KeptFilter():
+            case physical.HashedSubplan():
                 conditions = [_equalities(node.keys, describe)] if node.keys else []
                 details = (*conditions, *_said("Filter", node.rest))
                 return self._over(node, "Hash Lookup" if node.keys else "Kept Rows", details)

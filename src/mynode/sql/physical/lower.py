@@ -30,15 +30,13 @@ from mynode.sql.physical.lookups import batched_lookups
 from mynode.sql.physical.lower_vectors import by_identity, hash_instead, lowered_part, sorted_grouping
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.scans import first_batch, is_single_row, lowered_scan, prefilter
-from mynode.sql.plan.effects import computes_volatile
+from mynode.sql.plan.effects import computes_volatile, may_run_ahead
 from mynode.sql.plan.expressions import (
-    Call,
     ColumnValue,
     Expression,
     conjunction,
     conjuncts,
     outer_columns_of,
-    walk,
 )
 from mynode.sql.plan.parts import (
     expressions,
@@ -49,8 +47,6 @@ from mynode.sql.plan.parts import (
 )
 
 _MANY_OPERATORS: Final = 100
-_MAY_RUN_AHEAD: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
-"""Volatile functions for which it does no harm to get rows that the query will not return."""
 _KEEP_NO_ROWS: Final = (
     physical.Scan,
     physical.Values,
@@ -134,7 +130,7 @@ class Lowering:
                 return physical.BeforeStatement(node, scan) if self.calls_writers else scan
             case plan.Filter(kept=True):
                 keys, rest = looked_up(node.condition)
-                return physical.KeptFilter(node, below[0], node.condition, keys, rest, estimated_rows(node.input))
+                return physical.HashedSubplan(node, below[0], node.condition, keys, rest, estimated_rows(node.input))
             case plan.Filter():
                 return _filtered(node, self._paced(node, demand, below[0]))
             case plan.Project():
@@ -204,9 +200,7 @@ class Lowering:
         """The input, one row at a time if its functions must not see rows early: `WHERE pg_try_advisory_lock(id)`."""
         if demand.is_whole and not self.is_interleaved:
             return source
-        functions = (part.function for each in expressions(node) for part in walk(each) if isinstance(part, Call))
-        has_effects = any(function.volatile and function.name not in _MAY_RUN_AHEAD for function in functions)
-        return physical.OneByOne(node.input, source) if has_effects else source
+        return source if all(map(may_run_ahead, expressions(node))) else physical.OneByOne(node.input, source)
 
     def _aggregate(self, node: plan.Aggregation, source: RowNode) -> RowNode:
         may_sort = not self.uses_routines and vector_forms.sorts_groups(node)

@@ -209,7 +209,7 @@ class Compute(Node):
     values: tuple[Expression, ...] | None
 
 
-class KeptFilter(Node):
+class HashedSubplan(Node):
     """A filter that runs for each outer row over the same rows, and keeps these in a hash table by `keys`.
 
     Attributes:
@@ -668,7 +668,7 @@ type RowNode = (
     | CatalogScan
     | WithScan
     | Compute
-    | KeptFilter
+    | HashedSubplan
     | Sort
     | Limit
     | TiedLimit

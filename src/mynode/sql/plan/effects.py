@@ -44,6 +44,9 @@ from mynode.values.types import INTEGERS, NUMERIC, TEXT
 
 _BACKSLASH: Final = Constant("\\", TEXT)
 
+_HARMLESS: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
+"""Volatile functions for which an extra call has no effect that matters."""
+
 
 class _Risk(IntEnum):
     """What can go wrong in an expression. It has the highest risk of its parts."""
@@ -85,6 +88,16 @@ def can_run_routines(value: Expression) -> bool:
     """Whether it may reach a user's function, which could count its calls. A cast to a domain can, for example."""
     in_session = (each for each in _functions(value) if each.takes_context)
     return any(each.routine or (each.parameters and each.name != "current_setting") for each in in_session)
+
+
+def may_run_ahead(value: Expression) -> bool:
+    """Whether it does no harm to compute it for a batch of rows, some of which the query will not return."""
+    return not is_volatile(value) or all(not each.volatile or each.name in _HARMLESS for each in _functions(value))
+
+
+def may_change_unseen(function: Function) -> bool:
+    """Whether two calls in a statement can differ, even if it is STABLE like `pg_sequence_last_value`."""
+    return function.volatile or function.name.startswith("pg_")
 
 
 def _functions(value: Expression) -> Iterator[Function]:

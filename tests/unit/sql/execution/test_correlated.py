@@ -50,7 +50,7 @@ def test_without_memory_for_a_table_every_run_reads_it(
     database: SqlDatabase, sql: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     expected = database.rows(sql)
-    monkeypatch.setattr("mynode.sql.execution.kept_filter.MAX_QUERY_BYTES", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.hashed_subplan.MAX_QUERY_BYTES", 1_000)
     assert database.rows(sql) == expected
 
 

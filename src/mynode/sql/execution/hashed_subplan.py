@@ -41,7 +41,7 @@ class Lookup(Frozen):
     rest: RowsFunction | None
 
 
-def kept_filter(source: Batches, test: RowsFunction, lookup: Lookup, source_rows: float) -> Batches:
+def hashed_subplan(source: Batches, test: RowsFunction, lookup: Lookup, source_rows: float) -> Batches:
     """The rows of the source that pass the test. The source must return the same rows in each run of an execution.
 
     The first runs test the rows one by one, because there may be few runs, and each may stop early. Once they have read
