@@ -11,8 +11,9 @@ import trio
 from trio.testing import MockClock
 
 from mynode.actors import log_store
-from mynode.actors.log_store import LogStoreActor, inline
+from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.threads import inline
 from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, AppendPersists, CutLog, LogMessage, RaftMessage
 from mynode.base.disk import durable
 from mynode.base.disk.memory import MemoryDisk

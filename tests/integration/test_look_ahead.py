@@ -8,10 +8,11 @@ from unittest.mock import Mock
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.log_store import LogStoreActor, inline
+from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.plumbing.threads import inline
 from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
     LOG_INBOX,

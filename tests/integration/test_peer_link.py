@@ -10,10 +10,10 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary.peer_link import PeerLinkActor
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import PeerMessage
 from mynode.actors.protocol import RAFT_INBOX, PeerBatch, RaftMessage
+from mynode.actors.shared.peer_link import PeerLink
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.raft.messages import Heartbeat
@@ -47,7 +47,7 @@ class BrokenWays:
 async def link_over(ways: BrokenWays) -> AsyncIterator[Inbox[PeerBatch]]:
     inbox: Inbox[PeerBatch] = Inbox(10)
     raft: Inbox[RaftMessage] = Inbox(RAFT_INBOX)
-    actor = PeerLinkActor(
+    actor = PeerLink(
         2, Address("memory", 2), inbox=inbox, raft=raft, transport=ways, random=Random(1), displaced=trio.Event()
     )
     async with trio.open_nursery() as nursery:
@@ -87,7 +87,7 @@ async def test_an_unreachable_peer_is_logged_once_with_the_addresses(autojump_cl
         def connect(self, peer: int, address: Address, incarnation: str) -> None:
             raise ConnectionFailedError(f"{address} does not answer")
 
-    actor = PeerLinkActor(
+    actor = PeerLink(
         2,
         Address("a", 1),
         inbox=Inbox(8),

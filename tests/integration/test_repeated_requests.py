@@ -17,7 +17,7 @@ from tests.support.waiting import users
 
 
 async def test_numbers_that_are_given_back_twice_are_handed_out_once(nursery, autojump_clock, monkeypatch):
-    """A send fails after its bytes have left. `PeerLinkActor.run` sends the same messages again."""
+    """A send fails after its bytes have left. `PeerLink.run` sends the same messages again."""
     send, broke = in_process._MemoryStream.send, []
 
     async def breaks_once(self, messages):

@@ -2,14 +2,13 @@
 
 from __future__ import annotations
 
-from collections.abc import Awaitable, Callable
-from typing import Final, Protocol, assert_never
+from typing import Final, assert_never
 
 import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.threads import in_thread
+from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.actors.protocol import (
     AppendPersists,
     CutLog,
@@ -33,19 +32,6 @@ from mynode.storage.raft_log import RaftLog
 log = structlog.get_logger(__name__)
 
 FULL_DISK_RETRY_S: Final = 1.0
-
-
-class RunBlocking(Protocol):
-    """Runs a function that waits for the disk: in a worker thread, or directly if the disk is in memory."""
-
-    def __call__[T](self, function: Callable[[], T], /) -> Awaitable[T]:
-        """Call the function and return its result."""
-        ...
-
-
-async def inline[T](function: Callable[[], T]) -> T:
-    """Run the function directly, for disks in memory."""
-    return function()
 
 
 class LogStoreActor:

@@ -11,7 +11,6 @@
 | log_store        | `LogMessage`       | the sender offers it again later        | raft                           |
 | raft             | `RaftMessage`      | a request fails, or a message is lost   | state_machine                  |
 | state_machine    | `StateMessage`     | the request fails                       |                                |
-| peer_link ×n     | `PeerBatch`        | the messages are lost                   |                                |
 | cluster_requests | `RequestsMessage`  | the asker gets `NotHere`, and retries   |                                |
 | sequences        | `SequencesMessage` | the asker gets `NotHere`, and retries   |                                |
 | sweeper          | `WakeUp`           | it is about to wake anyway              |                                |
@@ -516,7 +515,7 @@ class RunAlone(Frozen):
     slot: object
 
 
-# --- to peer_link ----------------------------------------------------------------------------------------------------
+# --- to other nodes --------------------------------------------------------------------------------------------------
 
 PeerBatch: TypeAlias = tuple[PeerMessage, ...]
 """Messages to one peer, in order, that an actor sends at once."""

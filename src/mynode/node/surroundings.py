@@ -11,9 +11,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.log_store import RunBlocking
 from mynode.actors.plumbing.ports import PeerTransport
-from mynode.actors.plumbing.threads import in_thread
+from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ELECTION_TICKS, FOLLOWER_PATIENCE_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures

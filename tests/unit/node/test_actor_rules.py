@@ -11,14 +11,13 @@ from mynode import actors
 from mynode.actors import protocol
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.shared.alarms import Alarms
-from mynode.actors.shared.links import PeerLinks
 from mynode.node import Node
 from mynode.verification.simulation.in_process import InProcessCluster, MemoryNetwork, SqlClient
 
 SOURCE = Path(actors.__file__).parent
 TABLE = [line.split("|")[1:-1] for line in protocol.__doc__.splitlines() if re.match(r"\| \w.*`", line)][1:]
 MAY_WAIT_FOR = {cells[0].split()[0]: set(re.findall(r"\w+", cells[-1])) for cells in TABLE}
-OPAQUE = (type, ModuleType, MemoryNetwork, Alarms, PeerLinks, trio.lowlevel.Task, trio.CancelScope)
+OPAQUE = (type, ModuleType, MemoryNetwork, Alarms, trio.lowlevel.Task, trio.CancelScope)
 
 
 def is_actor(value):
@@ -30,7 +29,7 @@ def is_job(value):
 
 
 def ways_to_others(start):
-    """How `start` reaches an actor, a job or the node. Alarms only post messages, and the links own their actors."""
+    """How `start` reaches an actor, a job or the node. Alarms only post messages."""
     seen, left = {id(start)}, [(start, ())]
     while left:
         value, way = left.pop()
@@ -50,7 +49,7 @@ async def test_actors_have_bounded_inboxes_and_nobody_can_call_them(nursery, aut
     owners = {task.coro.cr_frame.f_locals.get("self") for task in tasks}
     running = [each for each in owners if is_actor(each) or is_job(each)]
     names = {type(each).__module__.rpartition(".")[2] for each in running if is_actor(each)}
-    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "peer_link", "switchboard"}
+    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "switchboard"}
     for each in running:
         assert [name for name in dir(each) if not name.startswith("_")] == ["run"], each
         inbox = getattr(each, "_inbox", None)

@@ -234,7 +234,7 @@ class BatcherActor:
             outcome.answer(error.with_traceback(None))  # A cycle through this frame would keep the batch's view.
 
     def _follow_proposals(self, now: float) -> None:
-        """This looks at the replies themselves, because a full inbox drops the messages that announce them."""
+        """Settle the batches whose outcomes have arrived."""
         for proposal in list(self._proposed):
             if proposal.outcome.is_answered:
                 self._proposed.remove(proposal)

@@ -9,10 +9,10 @@ from typing import Final, assert_never
 import structlog
 import trio
 
-from mynode.actors.log_store import FULL_DISK_RETRY_S, RunBlocking
+from mynode.actors.log_store import FULL_DISK_RETRY_S
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.published import Published
-from mynode.actors.plumbing.threads import in_thread
+from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.actors.protocol import (
     BetweenEntries,
     CheckpointDone,

@@ -140,8 +140,6 @@ class LocksActor:
                 while True:
                     self._handle_all(await self._inbox.drain())
                     manager = self._manager
-                    self._gate.held = None if manager is None else manager.table.held_against_batches
-                    self._gate.must_wait = manager.must_wait if manager is not None and manager.has_holders else None
                     for epoch, search in self._client.probes():
                         nursery.start_soon(self._answer_probe, epoch, search)
                     if manager is not None:
@@ -255,6 +253,7 @@ class LocksActor:
         if change.leader == self._node_id:
             awaited = [node for node in change.members if node not in self._unreachable and node != change.silent]
             self._manager = LockManager(change.term, change.last_index, change.members, awaited)
+        self._gate.manager = self._manager
         for ask in self._asks.values():
             if ask.view is not None:
                 ask.view.abandoned, ask.view = True, None

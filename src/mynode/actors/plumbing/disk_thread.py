@@ -13,7 +13,7 @@ from queue import SimpleQueue
 
 import trio
 
-from mynode.actors.log_store import RunBlocking
+from mynode.actors.plumbing.threads import RunBlocking
 
 
 @contextmanager

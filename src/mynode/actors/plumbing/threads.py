@@ -7,9 +7,23 @@ fails like any call for which the system lacks resources.
 from __future__ import annotations
 
 import errno
-from collections.abc import Callable
+from collections.abc import Awaitable, Callable
+from typing import Protocol
 
 import trio
+
+
+class RunBlocking(Protocol):
+    """Runs a function that waits for the disk: in a worker thread, or directly if the disk is in memory."""
+
+    def __call__[T](self, function: Callable[[], T], /) -> Awaitable[T]:
+        """Call the function and return its result."""
+        ...
+
+
+async def inline[T](function: Callable[[], T]) -> T:
+    """Run the function directly, for disks in memory."""
+    return function()
 
 
 class NoThreadError(OSError):

@@ -4,18 +4,26 @@ from __future__ import annotations
 
 from dataclasses import dataclass
 
-from mynode.transactions.lock_manager import MustWait
+from mynode.transactions.lock_manager import LockManager, MustWait
 from mynode.transactions.lock_table import Held
 
 
 @dataclass(slots=True)
 class GatePreview:
-    """Functions that only read the lock table. The locks actor sets them before each of its waits.
+    """Shares the leader's lock table for reading. A copy for each batch would take time for every lock that is held.
 
     Attributes:
-        held: while this node leads, `LockTable.held_against_batches`.
-        must_wait: `LockManager.must_wait`, unless it is certainly false.
+        manager: None unless this node leads. Only the locks actor changes it, and never across an `await`.
     """
 
-    held: Held | None = None
-    must_wait: MustWait | None = None
+    manager: LockManager | None = None
+
+    @property
+    def held(self) -> Held | None:
+        """While this node leads, `LockTable.held_against_batches`."""
+        return None if self.manager is None else self.manager.table.held_against_batches
+
+    @property
+    def must_wait(self) -> MustWait | None:
+        """`LockManager.must_wait`, unless it is certainly false."""
+        return self.manager.must_wait if self.manager is not None and self.manager.has_holders else None

@@ -22,10 +22,10 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.auxiliary.peer_link import PeerLinkActor
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import PeerTransport, SentMessages
 from mynode.actors.protocol import PeerBatch, RaftMessage
+from mynode.actors.shared.peer_link import PeerLink
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
@@ -40,14 +40,14 @@ LINGER_S: Final = 10.0
 
 @dataclass(slots=True)
 class _Link:
-    actor: PeerLinkActor | None
+    sender: PeerLink | None
     """None without a transport."""
     scope: trio.CancelScope = field(default_factory=trio.CancelScope)
     """Ends the link. The deadline is infinite for members."""
 
 
 class PeerLinks:
-    """A `PeerLinkActor` for each other member, and temporary ones for nodes that are not members.
+    """A `PeerLink` for each other member, and temporary ones for nodes that are not members.
 
     This node must also answer nodes that it does not know as members: the leader that introduces a joining node to the
     cluster, a node that must learn that it was removed, or one that was removed a moment ago. Such a node announces its
@@ -126,14 +126,14 @@ class PeerLinks:
             if peer != self._node_id and address is not None:
                 link = self._open(peer, address)
                 link.scope.deadline = inf
-                if link.actor is not None:
-                    link.actor.incarnation = membership.incarnations.get(peer, "")
+                if link.sender is not None:
+                    link.sender.incarnation = membership.incarnations.get(peer, "")
 
     def greet(self, peer: NodeId, address: Address) -> None:
         """The node `peer`, perhaps not a member, has opened a stream to this node and can be reached at `address`."""
         link = self._links.get(peer)
-        if link is not None and link.actor is not None:
-            link.actor.peer_is_there()
+        if link is not None and link.sender is not None:
+            link.sender.peer_is_there()
         if link is not None and link.scope.deadline == inf:
             self._announced[peer] = address
             self.update(self._membership)
@@ -155,28 +155,28 @@ class PeerLinks:
             link.scope.deadline = trio.current_time() + LINGER_S
         for sent in self.counts:
             sent.update([(peer, type(message).__name__) for message in batch])
-        return link.actor is None or link.actor.post(batch)
+        return link.sender is None or link.sender.post(batch)
 
     def _open(self, peer: NodeId, address: Address) -> _Link:
         """The link to a peer. One that uses this address, or the one that the peer has announced, is kept."""
         announced = self._announced.get(peer, address)
         addresses = (address,) if announced == address or announced.is_wildcard else (address, announced)
         link = self._links.get(peer)
-        if link is None or (link.actor is not None and link.actor.address not in addresses):
+        if link is None or (link.sender is not None and link.sender.address not in addresses):
             if link is not None:
                 link.scope.cancel()
             link = self._links[peer] = self._make_link(peer, address)
             if self._nursery is not None:
                 self._nursery.start_soon(self._run_link, peer, link)
-        if link.actor is not None:
-            link.actor.addresses = addresses
+        if link.sender is not None:
+            link.sender.addresses = addresses
         return link
 
     def _make_link(self, peer: NodeId, address: Address) -> _Link:
         inbox: Inbox[PeerBatch] = Inbox(PEER_OUTBOX_MESSAGES)
-        actor = None
+        sender = None
         if self._transport is not None:
-            actor = PeerLinkActor(
+            sender = PeerLink(
                 peer,
                 address,
                 inbox=inbox,
@@ -185,12 +185,12 @@ class PeerLinks:
                 random=self._random,
                 displaced=self._displaced,
             )
-        return _Link(actor)
+        return _Link(sender)
 
     async def _run_link(self, peer: NodeId, link: _Link) -> None:
-        if link.actor is not None:
+        if link.sender is not None:
             with link.scope:
-                await link.actor.run()
+                await link.sender.run()
         if self._links.get(peer) is link:
             del self._links[peer]
             self._announced.pop(peer, None)

@@ -27,11 +27,11 @@ from typing import Final
 import structlog
 import trio
 
-from mynode.actors.log_store import RunBlocking
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.room import AMPLE, Room, Verdict, reserve_for, verdict
+from mynode.actors.plumbing.threads import RunBlocking
 from mynode.actors.protocol import DiskFull, LookAtPages, PagesMessage, RaftMessage, TransferAsk
 from mynode.actors.shared.links import PeerLinks
 from mynode.base.disk import Space

@@ -18,9 +18,9 @@ from typing import Final
 import google_crc32c
 import trio
 
-from mynode.actors.log_store import RunBlocking
 from mynode.actors.plumbing.ports import Testimony
 from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.plumbing.threads import RunBlocking
 from mynode.base.disk import Disk
 from mynode.base.errors import DiskFullError
 from mynode.base.ids import LogIndex, NodeId

@@ -1,4 +1,4 @@
-"""peer_link: the outgoing stream to one other node. Sends all waiting messages in one frame, and reconnects."""
+"""The outgoing stream to one other node. Sends all waiting messages in one frame, and reconnects."""
 
 from __future__ import annotations
 
@@ -26,7 +26,7 @@ REPORT_AFTER_S: Final = 3.0
 """A peer that cannot be reached for this long is reported in the log, once. A restart takes less time."""
 
 
-class PeerLinkActor:
+class PeerLink:
     """Sends messages to one peer. While it cannot be reached, messages are dropped; Raft repeats what matters.
 
     Two followers may exchange no messages for a long time, so a broken stream is often noticed only by the next
@@ -60,14 +60,14 @@ class PeerLinkActor:
         self._peer_is_there = trio.Event()
         self._throttle = LogThrottle(trio.current_time)
         self._idle_stream: PeerStream | None = None
-        """The open stream, while the actor waits for messages."""
+        """The open stream, while `run` waits for messages."""
         self.incarnation: Incarnation = ""
         """The peer's incarnation, if the configuration records it."""
 
     def post(self, batch: PeerBatch) -> bool:
         """Send messages at once if no others wait, or else queue them. Returns False if the queue is full.
 
-        Always waking the actor would add a quarter to the processor time of `select-only:1` (benches/postgres.py).
+        Always waking `run` would add a quarter to the processor time of `select-only:1` (benches/postgres.py).
         """
         stream = self._idle_stream
         return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.offer(batch)
@@ -105,7 +105,7 @@ class PeerLinkActor:
         return stream
 
     async def run(self) -> None:
-        """Run the actor until it is cancelled."""
+        """Send what is queued, and reconnect, until cancelled."""
         retry_s = FIRST_RETRY_S
         unsent: list[PeerMessage] = []
         report_at: float | None = None
