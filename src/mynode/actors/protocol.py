@@ -22,13 +22,13 @@ not be lost use the reserve of an inbox; see `mailbox.Inbox`.
 A message hands over whatever is mutable in it: the sender does not use it again. The exceptions are the `Reply` in a
 request, which is answered at most once, the `Interruption` of a statement, and `GatheredControls`. When raft, locks or
 state_machine ends, it answers its open requests and those in its inbox with an error.
-Whoever asks another node has a time limit.
+Whoever asks another node has a time limit. `RunAlone` hands a session over, so it is in `plumbing.open_session`.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Generator, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, Final, TypeAlias
 
 import trio
 
@@ -54,9 +54,6 @@ from mynode.sql.functions.lock_questions import LockQuestion
 from mynode.storage.raft_log import RaftLog
 from mynode.transactions.effects import Lock
 from mynode.transactions.lock_messages import Announce, Busy, LockAnswers, LockRequests, Release, TurnedAway
-
-if TYPE_CHECKING:
-    from mynode.actors.plumbing.open_session import Interruption, OpenSession
 
 LOG_INBOX: Final = 1_024
 PAGES_INBOX: Final = 64
@@ -496,25 +493,6 @@ class ReleaseSequences(Frozen):
 SequencesMessage: TypeAlias = SequenceAsk | ReturnNumbers | ReleaseSequences
 
 
-# --- to sql_session --------------------------------------------------------------------------------------------------
-
-
-class RunAlone(Frozen):
-    """From rpc_front: take the session, end this statement, and answer with `SessionBack`, which repeats `slot`.
-
-    Attributes:
-        steps: what is left of the statement, under `paced`.
-        effect: what they wait for, if their stack has come with them from a batch.
-    """
-
-    session: OpenSession
-    request: StatementRequest
-    steps: Generator[Any, object]
-    effect: object
-    interruption: Interruption
-    slot: object
-
-
 # --- to other nodes --------------------------------------------------------------------------------------------------
 
 PeerBatch: TypeAlias = tuple[PeerMessage, ...]
@@ -560,7 +538,6 @@ class Disconnect(Frozen):
 class SessionBack(Frozen):
     """From sql_session: the statement has its final reply."""
 
-    session: OpenSession
     slot: object
 
 

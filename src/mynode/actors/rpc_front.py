@@ -171,7 +171,7 @@ class RpcFrontActor:
                 self._waits.take(message)
             case BatchAnswers():
                 self._waits.answered(message)
-            case SessionBack(_, Slot() as slot):
+            case SessionBack(Slot() as slot):
                 slot.alone = None
                 self._startable.append(slot)
             case WakeSession(connection, session_id):

@@ -14,9 +14,9 @@ import trio
 from mynode.actors.plumbing.cluster_services import ClusterServices
 from mynode.actors.plumbing.driving import back_off, drive
 from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.open_session import Reason
+from mynode.actors.plumbing.open_session import Reason, RunAlone
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.actors.protocol import FrontMessage, RunAlone, SessionBack
+from mynode.actors.protocol import FrontMessage, SessionBack
 from mynode.actors.shared.alarms import Alarms
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.actors.shared.tracer import Tracer
@@ -79,7 +79,7 @@ async def run_session(inbox: Inbox[RunAlone], services: Services) -> None:
         while True:
             for job in await inbox.drain():
                 await _Alone(job, services).run(job)
-                services.front.post(SessionBack(job.session, job.slot))
+                services.front.post(SessionBack(job.slot))
                 del job  # Its request may be long.
     except trio.EndOfChannel, trio.ClosedResourceError:
         return

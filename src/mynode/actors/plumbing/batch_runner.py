@@ -30,13 +30,10 @@ from msgspec import Struct
 
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason
+from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason, RunAlone
 from mynode.actors.plumbing.ports import Diverted
 from mynode.actors.plumbing.short_waits import SHARED, Guess, ShortWaits
 from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.protocol import (
-    RunAlone,
-)
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant, without_message

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Generator, Mapping
 from enum import Enum
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 import structlog
 import trio
@@ -329,3 +329,19 @@ class OpenSession:
             self._scheduler.leave(seat)
             if held_bytes <= SMALL_BYTES:
                 self.seat = None
+
+
+class RunAlone(Frozen):
+    """From rpc_front: take the session, end this statement, and answer with `SessionBack`, which repeats `slot`.
+
+    Attributes:
+        steps: what is left of the statement, under `paced`.
+        effect: what they wait for, if their stack has come with them from a batch.
+    """
+
+    session: OpenSession
+    request: StatementRequest
+    steps: Generator[Any, object]
+    effect: object
+    interruption: Interruption
+    slot: object
