@@ -259,15 +259,15 @@ class RpcFrontActor:
                 assert_never(request)
 
     def _open(self, nursery: trio.Nursery, connection: Connection, session_id: SessionId) -> None:
-        post = self._inbox.post
+        post, signals = self._inbox.post, self._signals
 
         def wake() -> None:
-            if self._is_new_signal(slot):
+            if _is_new(signals, (slot, None)):
                 post(WakeSession(connection, session_id))
 
         def cancel() -> None:
             """The request names the present statement, so that it cannot hit a later one."""
-            if self._is_new_signal(slot, slot.newest):
+            if _is_new(signals, (slot, slot.newest)):
                 soon(post, Submit(connection, (CancelRequest(session_id, slot.newest),)))
 
         soon = trio.lowlevel.current_trio_token().run_sync_soon
@@ -277,12 +277,6 @@ class RpcFrontActor:
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count.value += 1
         nursery.start_soon(run_session, slot.task, self._services)
-
-    def _is_new_signal(self, slot: Slot, cancelled: int | None = None) -> bool:
-        """A query can signal a session once for each of its rows, but the inbox has room only for a few messages."""
-        is_new = (slot, cancelled) not in self._signals
-        self._signals.add((slot, cancelled))
-        return is_new
 
     def _close(self, slot: Slot, why: MyNodeError) -> None:
         """Refuse the session's waiting statements, and end it once its running statement has its reply."""
@@ -320,3 +314,10 @@ class RpcFrontActor:
 
 def _busy(why: str) -> NodeBusyError:
     return NodeBusyError(why, hint="Close sessions that are not needed, or use another node.")
+
+
+def _is_new[T](signals: set[T], signal: T) -> bool:
+    """Note a signal. A query can signal a session once for each row, but the inbox has room only for a few messages."""
+    is_new = signal not in signals
+    signals.add(signal)
+    return is_new
