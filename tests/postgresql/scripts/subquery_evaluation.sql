@@ -258,3 +258,25 @@ select id, (select count(*) from u where k = n group by k), n in (select nullif(
 --> [2|2|t|t]
 --> [3|NULL|NULL|t]
 --> [4|2|t|t]
+
+-- A sub-query that first runs late still sees the tables as they were before the statement.
+create table many(id int primary key, n bigint);
+insert into many select g, 1 from generate_series(1, 600) g;
+update many set n = case when id > 590 then (select sum(n) from many) else 2 end;
+insert into many select -id, case when id > 590 then (select count(*) from many m where m.id = -many.id + 300) end from many;
+create function same() returns trigger language plpgsql as 'begin return new; end';
+create trigger same before insert on many for each row execute function same();
+insert into many select 1000 + id, case when id > 590 then (select count(*) from many) end from many where id > 0;
+select count(*), sum(n) from many;
+--> [1800|19180]
+
+-- No function sees a row that a barrier hides, whatever form the sub-query takes.
+create view numbers with (security_barrier) as select * from u where kind = 'number';
+create function look(value text) returns int stable language plpgsql cost 0.001 as 'begin return value::int; end';
+select id, (select count(*) from numbers where k = id and look(value) > 0), id = 9 or exists (select from numbers where look(value) = id + 3) from t;
+--> [1|0|f]
+--> [2|1|f]
+--> [3|0|f]
+--> [4|1|t]
+select id from t where exists (select from numbers where k = id and look(value) > 0) and id + 3 in (select look(value) from numbers);
+--> [4]

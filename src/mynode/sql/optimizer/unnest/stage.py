@@ -22,6 +22,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
+from itertools import islice
 from typing import Final
 
 from mynode.relation.paths import access_paths
@@ -43,7 +44,7 @@ from mynode.sql.plan.parts import expressions, inputs, nodes, outer_columns, tab
 _FEW_ROWS: Final = 200
 """A left join gains nothing for so few outer rows."""
 _MOST_NODES: Final = 100
-"""A larger sub-query stays a loop, because flattening recurses and takes quadratic time."""
+"""A larger sub-query stays a loop, and a larger input gets no further left join. Both would make planning recurse."""
 _ROWS_PER_RUN: Final = 20
 """A run that stops at its first row takes as long as grouping so many rows."""
 
@@ -127,12 +128,12 @@ def _without_loop(
     node: plan.Apply, keys: tuple[ColumnValue, ...], *, runs_once: bool, is_whole: bool
 ) -> plan.QueryNode | None:
     """A left join or a join with the domain, for a sub-query that uses these columns of its row."""
-    if sum(1 for _ in nodes(node.subquery)) > _MOST_NODES:
+    if _is_large(node.subquery):
         return None
     asking = node.input if node.guard is None else plan.Filter(node.input, node.guard)
     count = joins.distinct_values(asking, keys)
     stops_early = _may_stop_early(node.subquery)
-    if runs_once and estimated_rows(asking) > _FEW_ROWS:
+    if runs_once and estimated_rows(asking) > _FEW_ROWS and not _is_large(node.input):
         joined = _for_all_keys(node, count, stops_early=stops_early)
         if joined and (is_whole or not node_can_fail_for_some_rows(joined)):  # `6 / count(*)` beyond a LIMIT
             return joined
@@ -140,6 +141,10 @@ def _without_loop(
         return None
     flat = with_domain(node, count, is_whole=is_whole)
     return flat and replace(flat, subquery=_unnested(flat.subquery, runs_once=is_whole))
+
+
+def _is_large(top: plan.QueryNode) -> bool:
+    return any(islice(nodes(top), _MOST_NODES, None))
 
 
 def _for_all_keys(node: plan.Apply, count: float, *, stops_early: bool) -> plan.QueryNode | None:

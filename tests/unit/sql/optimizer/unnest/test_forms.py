@@ -85,3 +85,10 @@ def test_a_domain_has_the_read_set_of_the_loop(database, value):
         assert runs_of(database, query) == 29
         expected = outcome(database, query)
     assert outcome(database, query) == expected
+
+
+def test_a_long_row_of_left_joins_ends_before_it_is_too_deep(database):
+    tests = " OR ".join(f"EXISTS (SELECT FROM p WHERE k = o.id AND n = {4 * number})" for number in range(30))
+    with patch.multiple(stage, _FEW_ROWS=1, _narrows_little=lambda *_, **__: True):
+        lines = str(database.copy().rows(f"EXPLAIN (COSTS OFF) SELECT count(*) FROM o WHERE {tests}"))
+    assert 0 < lines.count("SubPlan") < 30
