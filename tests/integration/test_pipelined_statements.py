@@ -82,6 +82,18 @@ async def test_each_of_many_writes_has_its_own_timeout(client) -> None:
     assert await client.ask(each(sql, 1, 1, 1, 1)) == ["UPDATE 1"] * 4 + ["ZI"]
 
 
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+async def test_many_writes_lose_a_conflict(client, sessions, level) -> None:
+    sql = "UPDATE t SET a = a WHERE a = $1"
+    await client.ask(
+        run("INSERT INTO t VALUES (1), (2), (3), (4)", "SET default_transaction_isolation = 'read committed'")
+    )
+    await client.ask(run(f"BEGIN ISOLATION LEVEL {level}", "SELECT FROM t"))
+    async with connected(sessions) as other:
+        await other.ask(each(sql, 1))
+    assert await client.ask(each(sql, 1, 2, 3, 4)) == ["40001", "ZE"]
+
+
 async def test_rows_are_locked_in_the_order_of_the_statements(client, sessions) -> None:
     sql = "UPDATE t SET a = a WHERE a = $1"
     await client.ask(run("INSERT INTO t VALUES (1), (2), (3), (4)") + each(sql, 0))

@@ -20,7 +20,6 @@ from dataclasses import replace
 from datetime import datetime, timedelta
 from typing import Final
 
-from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_STORED_RESULT_BYTES, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
@@ -109,11 +108,11 @@ def in_bulk(
     if begin_all is not None and (inserted := _run_all(begin_all, every, context.transaction.writes)) is not None:
         return replace(inserted, runs=len(every), counts=(1,) * len(every))
     end = context.present() + min(timedelta(milliseconds=limit_ms) if limit_ms else LONGEST, LONGEST) / 20
-    scopes = context.transaction.notes.scopes or unreachable("a write in a transaction has a coordinator")
+    scopes = context.transaction.notes.scopes
     last = yield from first
     counts = [last.rows_affected]
-    for parameters in () if scopes.is_eager else every[1:]:
-        if last.notices or context.present() > end:
+    for parameters in every[1:]:
+        if scopes is None or scopes.is_eager or last.notices or context.present() > end:
             break
         scopes.only_try()
         if (result := _run_or_undo(begin, parameters, context, [])) is None:
