@@ -174,7 +174,7 @@ class Builder(QueryBuilder):
                 ):
                     return None
                 target = self._target(node)
-                compute = numbered_rows.for_parameters(values, Compiler(recalls=False).row_for_each(values))
+                compute = numbered_rows.for_parameters(values, Compiler(memoizes=False).row_for_each(values))
                 if not is_plain:
                     return changes.BulkInsert(compute, partitions.insert_all(node, self._partitioned))
                 return changes.BulkInsert(compute, lambda rows: changes.insert(target, lambda _: iter((rows,)), None))

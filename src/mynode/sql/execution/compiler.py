@@ -74,13 +74,13 @@ class Compiler:
     """Compiles functions over rows with these columns, or over pairs of such rows and their partners.
 
     Args:
-        recalls: whether the functions get the context of one execution, and can keep results there (`recalled`).
+        memoizes: whether the functions get the context of one execution, and can keep results there (`memoized_calls`).
     """
 
     def __init__(
-        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, recalls: bool = True
+        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, memoizes: bool = True
     ) -> None:
-        self._source = PythonSource(columns, partners, recalls=recalls)
+        self._source = PythonSource(columns, partners, memoizes=memoizes)
 
     def rows(self, condition: Expression | None, values: Sequence[Expression] | None) -> RowsFunction:
         """A filter and a projection. Either can be None."""
@@ -129,7 +129,7 @@ class Compiler:
         return lambda context: [row for part in with_pauses(parts) for row in part(context)]
 
     def row_for_each(self, values: Sequence[Expression]) -> RowsFunction:
-        """One row of values that use no input row, for each of several rows of parameters. Needs `recalls=False`."""
+        """One row of values that use no input row, for each of several rows of parameters. Needs `memoizes=False`."""
         return self._source.function(f"def f(rows, c):\n return [{self._source.row(values)} for p in rows]")
 
     def known_values(

@@ -144,8 +144,8 @@ class Closable(Protocol):
         """Free the rows. Raises nothing."""
 
 
-RECALLED: Final = "recalled"
-"""The key in `ExecutionContext.kept` for the list of its keys that `drop_recalled` removes."""
+MEMOIZED: Final = "memoized"
+"""The key in `ExecutionContext.kept` for the list of its keys that `drop_memoized` removes."""
 
 
 class ExecutionContext(Struct):
@@ -199,20 +199,20 @@ class ExecutionContext(Struct):
         if self.attempt is not None:
             raise TooLongError("the statement needs its session")
 
-    def recall[T](self, key: object, result: T) -> T:
-        """Put a result into `kept` until something changes that functions can read; see `recalled`. Returns it."""
-        self.kept.setdefault(RECALLED, []).append(key)
+    def memoize[T](self, key: object, result: T) -> T:
+        """Keep a result until something changes that functions can read; see `memoized_calls`. Returns it."""
+        self.kept.setdefault(MEMOIZED, []).append(key)
         self.kept[key] = result
         return result
 
-    def drop_recalled(self) -> None:
+    def drop_memoized(self) -> None:
         """Remove those results."""
-        for key in self.kept.pop(RECALLED, ()):
+        for key in self.kept.pop(MEMOIZED, ()):
             self.kept.pop(key, None)
 
     def forget_results(self) -> None:
-        """Like `drop_recalled`, also for the statements that have called this one."""
-        self.drop_recalled()
+        """Like `drop_memoized`, also for the statements that have called this one."""
+        self.drop_memoized()
         if self.routines is not None:
             self.routines.activation.effects += 1
 

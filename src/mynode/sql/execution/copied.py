@@ -56,7 +56,7 @@ def copied_row(node: plan.Plan) -> plan.ValueRows | None:
 
 def copied_rows(values: Sequence[Expression], *, one_by_one: bool) -> Batches:
     """The operator that computes this row for each row of parameters."""
-    compute = Compiler(recalls=False).row_for_each(values)
+    compute = Compiler(memoizes=False).row_for_each(values)
     compute_all = numbered_rows.for_parameters(values, compute)
 
     def each(context: ExecutionContext) -> Iterator[list[Row]]:

@@ -65,7 +65,7 @@ class _Expressions:
 
         def compiled(parts: BoundIndex) -> Compute:
             values = [key for key, each in zip(parts.keys, index.columns, strict=True) if each.expression is not None]
-            return _for_all_sessions(table, index, Compiler(columns, recalls=False).rows(parts.condition, values))
+            return _for_all_sessions(table, index, Compiler(columns, memoizes=False).rows(parts.condition, values))
 
         return self._in_its_catalog(table, index, lambda: index_rules.guarded(table, index, bound, compiled, adds=adds))
 
@@ -74,7 +74,7 @@ class _Expressions:
 
         def compiled(parts: BoundIndex) -> RowTerms:
             compute = _for_all_sessions(
-                table, index, Compiler(columns, recalls=False).rows(parts.condition, parts.keys)
+                table, index, Compiler(columns, memoizes=False).rows(parts.condition, parts.keys)
             )
             find = inverted.term_finder(table, index)
             return lambda row: () if (values := compute(row)) is None else find(values)

@@ -30,7 +30,7 @@ from mynode.base.limits import MAX_COMPILED_CHARS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import StatementTooComplexError
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.recalled import Recalled, can_be_recalled, is_same_for_all_rows
+from mynode.sql.execution.memoized_calls import MemoizedCall, can_be_memoized, is_same_for_all_rows
 from mynode.sql.execution.runtime import (
     LARGE,
     NO_BRANCH,
@@ -139,9 +139,9 @@ class PythonSource:
     """
 
     def __init__(
-        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, recalls: bool = True
+        self, columns: Sequence[PlanColumn] = (), partners: Sequence[PlanColumn] = (), *, memoizes: bool = True
     ) -> None:
-        self._recalls = recalls
+        self._memoizes = memoizes
         self.ordinals = {column.id: ordinal for ordinal, column in enumerate(columns)}
         self.width = len(columns)
         self._names = {column.id: f"r[{ordinal}]" for ordinal, column in enumerate(columns)}
@@ -282,13 +282,13 @@ class PythonSource:
         return operands
 
     def _call(self, call: Call) -> _Code:
-        if self._recalls and self._rows and is_same_for_all_rows(call, in_condition=self._conditions > 0):
+        if self._memoizes and self._rows and is_same_for_all_rows(call, in_condition=self._conditions > 0):
             source = PythonSource()
             code = source.value(call)
             compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
-            return _Code(self._once(compute, lambda c: c.recall(compute, compute(c))), code.nullable)
+            return _Code(self._once(compute, lambda c: c.memoize(compute, compute(c))), code.nullable)
         code = self._computed_call(call)
-        may_keep = self._recalls and self._rows and "c.outer[" in code.text and len(self._per_batch) < _FEW_ITEMS
+        may_keep = self._memoizes and self._rows and "c.outer[" in code.text and len(self._per_batch) < _FEW_ITEMS
         if may_keep and is_same_for_all_rows(call, in_condition=False, for_outer_row=True):
             self._per_batch.append(name := self.temporary())
             return _Code(f"({name} if {name} is not no_branch else ({name} := {code.text}))", code.nullable)
@@ -314,8 +314,8 @@ class PythonSource:
             return self._paused(call, inline.format(*arguments, **names))
         self._takes_long = True
         context = ["c"] if function.takes_context else []
-        is_recalled = self._recalls and self._conditions and can_be_recalled(call)
-        implementation = Recalled(function.implementation) if is_recalled else function.implementation
+        is_memoized = self._memoizes and self._conditions and can_be_memoized(call)
+        implementation = MemoizedCall(function.implementation) if is_memoized else function.implementation
         text = f"{self.global_name(implementation)}({', '.join([*context, *arguments])})"
         if function.result not in OF_ANY_LENGTH:
             return text
@@ -351,7 +351,7 @@ class PythonSource:
 
     def _in_list(self, expression: InList) -> _Code:
         """For a list that is not a `_look_up` as a whole. The items that depend on the row are compared one by one."""
-        steady = tuple(filter(is_steady, expression.items)) if self._recalls else ()
+        steady = tuple(filter(is_steady, expression.items)) if self._memoizes else ()
         if len(steady) > _FEW_ITEMS:
             rest = tuple(item for item in expression.items if not is_steady(item))
             return self._logical(Or((replace(expression, items=steady), replace(expression, items=rest))))
@@ -362,14 +362,14 @@ class PythonSource:
     def _look_up(self, test: InList | Call) -> _LookUp | None:
         """For IN, `= ANY` and `<> ALL` with items that are the same for all rows; else None."""
         if isinstance(test, Call):
-            if not (test.function.name in _MEMBERSHIPS and self._recalls and tests_rows(*test.arguments)):
+            if not (test.function.name in _MEMBERSHIPS and self._memoizes and tests_rows(*test.arguments)):
                 return None
             operand, items = test.arguments[0], _elements_of(test.arguments[1])
         elif len(values := [each.value for each in test.items if isinstance(each, Constant)]) == len(test.items):
             with_nan = holds_nan(test.operand.type) and has_nan(values)
             known = self.global_name(members(values, with_nan=with_nan))
             return _LookUp(self._key(test.operand, with_nan), known, True, is_plain=bool(values) and None not in values)
-        elif self._recalls and self._is_worth_a_set(test.items):
+        elif self._memoizes and self._is_worth_a_set(test.items):
             operand, items = test.operand, picked(test.items) or _computed(test.items)
         else:
             return None

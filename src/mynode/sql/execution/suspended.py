@@ -158,7 +158,7 @@ class _Source:
         if has_locks and (is_behind or not statement.notes.busy <= own.notes.busy):
             self._start_again(context)
         self._context.routines, self._context.numbers = context.routines, context.numbers
-        self._context.drop_recalled()
+        self._context.drop_memoized()
         try:
             while wanted > 0 and not self._has_ended:
                 pause_if_due()

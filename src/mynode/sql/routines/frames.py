@@ -378,7 +378,7 @@ class Frame:
             execution = self._with_locks(partial(prepared.run, context), prepared)
 
             def read(_count: float) -> bool:
-                context.drop_recalled()
+                context.drop_memoized()
                 with self._resuming(sql):
                     if (batch := next(execution, None)) is not None:
                         give(batch)

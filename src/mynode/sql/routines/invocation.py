@@ -133,7 +133,7 @@ class Instance:
         finally:
             activation.frames.pop()
             if activation.effects != effects:
-                context.drop_recalled()
+                context.drop_memoized()
 
     def title(self, context: ExecutionContext) -> str:
         """Its name in the context of an error."""

@@ -34,7 +34,7 @@ _LONG_BYTES: Final = 4 * KIB
 _MOST_PARTS: Final = 32
 
 
-def can_be_recalled(call: Call) -> bool:
+def can_be_memoized(call: Call) -> bool:
     """Whether equal arguments have the same result, and that is worth keeping."""
     function = call.function
     is_stable = function.routine is not None and function.takes_context and not function.volatile
@@ -65,7 +65,7 @@ def is_same_for_all_rows(call: Call, *, in_condition: bool, for_outer_row: bool 
     return len(parts) < _MOST_PARTS
 
 
-class Recalled:
+class MemoizedCall:
     """A function of the context and the arguments, whose results are kept."""
 
     __slots__ = ("_implementation",)
@@ -77,7 +77,7 @@ class Recalled:
         """The routine's value."""
         known: dict[Row, Value] | None = context.kept.get(self._implementation)
         if known is None:
-            known = context.recall(self._implementation, {})
+            known = context.memoize(self._implementation, {})
         if arguments in known:
             return known[arguments]
         result: Value = self._implementation(context, *arguments)
