@@ -78,7 +78,7 @@ class Generator:
         )
 
     def _effect(self, own):
-        noted = f"(SELECT noted({self._column(own)}))"
+        noted = f"(SELECT noted({self._column(own[:1])}))"  # PostgreSQL calls it only once for a LATERAL's constant.
         return self._one_of(
             lambda: f"CASE WHEN {self._condition(own, [], 1)} THEN {noted} END",
             lambda: f"CASE WHEN {self._condition(own, [], 1)} THEN 0 WHEN 1 IN {noted} THEN 1 END",
@@ -162,6 +162,7 @@ class Generator:
             lambda: f"WITH w AS MATERIALIZED (SELECT {value} AS z {source}) SELECT z FROM w",
             lambda: f"SELECT g + {self._column(outer)} AS z FROM generate_series(1, {self._column(outer)} % 4) g",
             lambda: f"SELECT {self._column(outer)} + 1 AS z",
+            lambda: f"SELECT n * n AS z FROM (VALUES ({self._column(outer)}){self._any('', ', (1)')}) w (n)",
             lambda: f"(SELECT {value} AS z {source}) {operator} ({self._rows(outer, max(0, depth - 1))})",
         )
 

@@ -134,9 +134,10 @@ class _Flat(NamedTuple):
     def over(self, rows: plan.QueryNode) -> _Flat:
         return self._replace(rows=rows)
 
-    @property
-    def passed_through(self) -> tuple[PlanColumn, ...]:
-        return self.number, *self.values.values()
+    def projected(self, values: Sequence[Expression], columns: tuple[PlanColumn, ...]) -> plan.Project:
+        """A projection of these rows that passes the number and the outer values through."""
+        own = (self.number, *self.values.values())
+        return plan.Project(self.rows, (*map(ColumnValue, own), *values), own + columns)
 
     def bound(self, node: plan.QueryNode) -> plan.QueryNode:
         """The node with expressions that take the outer values from these rows."""
@@ -184,6 +185,9 @@ class _Flattening:
         if (pulled := pulled_up(node, set(self.outer), narrows_groups=True)) is not None:
             return self._joined(plan.JoinKind.INNER, self._domain(), *pulled)
         match node:
+            case plan.ValueRows((values,), columns):
+                domain = self._domain()
+                return domain.over(domain.bound(domain.projected(values, columns)))
             case plan.ValueRows() | plan.FunctionRows():
                 domain = self._domain()
                 return domain.over(plan.LookupJoin(plan.JoinKind.INNER, domain.rows, domain.around(node)))
@@ -201,11 +205,8 @@ class _Flattening:
                 return below.over(own)
             case plan.Apply() | plan.LookupJoin():
                 return below.over(change_inputs(own, lambda each: each if each is below.rows else below.around(each)))
-            case plan.Project(rows, values, columns):
-                passed_through = below.passed_through
-                return below.over(
-                    plan.Project(rows, (*map(ColumnValue, passed_through), *values), passed_through + columns)
-                )
+            case plan.Project(_, values, columns):
+                return below.over(below.projected(values, columns))
             case plan.Sort():
                 return below.sorted(own.keys)
             case plan.Distinct():
@@ -278,10 +279,7 @@ class _Flattening:
             return self._with_values(plan.JoinKind.INNER, groups, number) if needs_values else _Flat(groups, number, {})
         joined = self._with_values(plan.JoinKind.LEFT, groups, number)  # Without rows, `count(*)` is still 0.
         values = of_group_or_empty(node, columns, Not(IsNull(ColumnValue(replace(number, nullable=True)))))
-        passed_through = joined.passed_through
-        return joined.over(
-            plan.Project(joined.rows, (*map(ColumnValue, passed_through), *values), passed_through + node.columns)
-        )
+        return joined.over(joined.projected(values, node.columns))
 
     def _with_values(self, kind: plan.JoinKind, rows: plan.QueryNode, number: PlanColumn) -> _Flat:
         domain = self._domain()

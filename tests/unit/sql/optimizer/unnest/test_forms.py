@@ -31,6 +31,8 @@ VALUES = (
     "(SELECT count(*) FROM c WHERE k IS NOT DISTINCT FROM x)",
     "(SELECT count(*) FROM c WHERE k = x GROUP BY k)",
     "(SELECT v FROM c WHERE id = x)",
+    "(SELECT ARRAY[n % 2, n / 2] FROM (VALUES (x)) AS q (n))",
+    "(SELECT sum(n) FROM (VALUES (x), (id)) AS q (n))",
     "x > 20 OR NOT EXISTS (SELECT FROM c WHERE k = x)",
     "ARRAY(SELECT rank() OVER (ORDER BY v) FROM c WHERE k = x ORDER BY 1)",
     "ARRAY(SELECT v FROM c WHERE k = x EXCEPT SELECT n FROM p WHERE k = o.id ORDER BY 1)",
@@ -91,4 +93,4 @@ def test_a_long_row_of_left_joins_ends_before_it_is_too_deep(database):
     tests = " OR ".join(f"EXISTS (SELECT FROM p WHERE k = o.id AND n = {4 * number})" for number in range(30))
     with patch.multiple(stage, _FEW_ROWS=1, _narrows_little=lambda *_, **__: True):
         lines = str(database.copy().rows(f"EXPLAIN (COSTS OFF) SELECT count(*) FROM o WHERE {tests}"))
-    assert 0 < lines.count("SubPlan") < 30
+    assert 0 < lines.count("Left Join") < 30
