@@ -13,7 +13,7 @@ from typing import Any, Final, TypeAlias
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import MOST_AT_ONCE, with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
-from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.function import Aggregate, Failure
 from mynode.sql.functions.numeric import divide
 from mynode.sql.functions.regression import REGRESSION
 from mynode.sql.functions.statistics import STATISTICS, merged_sums
@@ -262,9 +262,9 @@ AGGREGATES: Final = (
     # For views from the time when the sum of BIGINTs was a BIGINT (`mynode.upgrade.wide_numbers`).
     Aggregate("same_type_sum", BIGINT, BIGINT, None, _sum_integers, _finish_integers, nullable=True),
     Aggregate("same_type_sum", NUMERIC, NUMERIC, None, _sum_numerics, _same, nullable=True),
-    Aggregate("same_type_sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True),
-    Aggregate("sum", REAL, REAL, None, _sum_reals, _finish_reals, nullable=True),
-    Aggregate("sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True),
+    Aggregate("same_type_sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True, failure=Failure.ANY),
+    Aggregate("sum", REAL, REAL, None, _sum_reals, _finish_reals, nullable=True, failure=Failure.ANY),
+    Aggregate("sum", FLOAT, FLOAT, None, _sum_floats, _same, nullable=True, failure=Failure.ANY),
     *(
         Aggregate(
             "avg",
@@ -291,7 +291,7 @@ AGGREGATES: Final = (
         merge=merged_sums,
     ),
     Aggregate("avg", REAL, FLOAT, (0.0, 0), _add_reals_to_mean, _finish_mean, nullable=True),
-    Aggregate("avg", FLOAT, FLOAT, (0.0, 0), _add_to_mean, _finish_mean, nullable=True),
+    Aggregate("avg", FLOAT, FLOAT, (0.0, 0), _add_to_mean, _finish_mean, nullable=True, failure=Failure.ANY),
     *(
         extreme_of(name, type_) if type_ in ARRAYS else _extreme(name, type_)
         for name in ("min", "max")

@@ -122,7 +122,7 @@ class Aggregate:
         takes_context: `step` needs the execution context. The executor calls `bound_to` first.
         then: a function that the binder calls on the result: the final function of a user-defined aggregate.
         whole: the whole type of a user-defined aggregate's value, after `then`.
-        failure: when it raises an error. For most, only a result that is too large is one.
+        failure: when it raises an error. Most fail only for huge results, but a sum of two floats can overflow.
     """
 
     name: str

@@ -10,7 +10,7 @@ from typing import Final
 
 from mynode.base.sql_errors import DatetimeOverflowError, DivisionByZeroError
 from mynode.sql.functions.dates import ZONE_PARTS, refused, unrecognized, unsupported
-from mynode.sql.functions.function import Aggregate, Function
+from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.values.intervals import (
     DAYS_PER_MONTH,
     MICROSECONDS_PER_DAY,
@@ -213,9 +213,27 @@ def _finish_mean(mean: tuple[Interval, int]) -> Interval | None:
 
 
 INTERVAL_AGGREGATES: Final = (
-    Aggregate("sum", INTERVAL, INTERVAL, None, _sum, lambda total: total, nullable=True, merge=_merge_sums),
     Aggregate(
-        "avg", INTERVAL, INTERVAL, (Interval(), 0), _add_to_mean, _finish_mean, nullable=True, merge=_merge_means
+        "sum",
+        INTERVAL,
+        INTERVAL,
+        None,
+        _sum,
+        lambda total: total,
+        nullable=True,
+        merge=_merge_sums,
+        failure=Failure.ANY,
+    ),
+    Aggregate(
+        "avg",
+        INTERVAL,
+        INTERVAL,
+        (Interval(), 0),
+        _add_to_mean,
+        _finish_mean,
+        nullable=True,
+        merge=_merge_means,
+        failure=Failure.ANY,
     ),
 )
 

@@ -12,7 +12,7 @@ from functools import partial
 from typing import Final, NamedTuple, TypeAlias
 
 from mynode.base.sql_errors import NumericOutOfRangeError
-from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.function import Aggregate, Failure
 from mynode.values.types import BIGINT, FLOAT
 
 
@@ -104,7 +104,15 @@ def _same(count: int) -> int:
 REGRESSION: Final = (
     *(
         Aggregate(
-            name, FLOAT, FLOAT, _Pairs(), _add, partial(_finish, compute=compute, least=least), True, second=FLOAT
+            name,
+            FLOAT,
+            FLOAT,
+            _Pairs(),
+            _add,
+            partial(_finish, compute=compute, least=least),
+            True,
+            second=FLOAT,
+            failure=Failure.ANY,
         )
         for name, least, compute in _KINDS
     ),

@@ -14,7 +14,7 @@ from typing import Any, Final, TypeAlias
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
-from mynode.sql.functions.function import Aggregate
+from mynode.sql.functions.function import Aggregate, Failure
 from mynode.sql.functions.numeric import add, divide, multiply, root_to_scale, subtract
 from mynode.values.numeric import scale_of
 from mynode.values.reals import exact as exact_number
@@ -107,7 +107,7 @@ def _aggregates(name: str, of_sample: bool, root: bool) -> tuple[Aggregate, ...]
         ),
         Aggregate(name, NUMERIC, NUMERIC, _NO_NUMERICS, _add_numerics, exact, nullable=True, merge=merged_sums),
         Aggregate(name, REAL, FLOAT, (0, 0.0, 0.0), _add_reals, inexact, nullable=True),
-        Aggregate(name, FLOAT, FLOAT, (0, 0.0, 0.0), _add_floats, inexact, nullable=True),
+        Aggregate(name, FLOAT, FLOAT, (0, 0.0, 0.0), _add_floats, inexact, nullable=True, failure=Failure.ANY),
     )
 
 

@@ -57,7 +57,6 @@ from mynode.sql.plan.expressions import (
     walk,
 )
 from mynode.sql.plan.parts import expressions, filter_conditions, nodes, outer_columns
-from mynode.values.types import FLOAT
 
 MOST_KEYS: Final = 0.2
 """If the domain has this share of the sub-query's keys, joining it in costs more than it saves."""
@@ -166,9 +165,6 @@ def as_left_join(node: plan.Apply) -> tuple[plan.Project, plan.QueryNode] | None
     rows, values = (existence(node.subquery), ()) if is_test else selected(node.subquery)
     totals = rows if isinstance(rows, plan.Aggregation) and has_one_row(rows) and not is_test else None
     if plan_can_fail_for_some_rows(rows) or (totals and not _can_be_grouped(totals)):
-        return None
-    sums = (call for each in nodes(rows) if isinstance(each, plan.Aggregation) for call in each.aggregates)
-    if node.guard and any(call.type is FLOAT for call in sums):  # The join ignores the guard, and floats overflow.
         return None
     if (pulled := pulled_up(totals.input if totals else rows, outer)) is None:
         return None
