@@ -89,7 +89,7 @@ class RpcFrontActor:
         self._slots: dict[Connection, dict[SessionId, Slot]] = {}
         self._startable: list[Slot] = []
         """Slots that may have become able to begin a statement."""
-        self._signals: set[tuple[Slot, int | None]] = set()
+        self._signals: set[tuple[Connection, SessionId, int | None]] = set()
         """The wake-ups, and the cancels with their statements, that were sent since the front took its messages."""
         self._count = session_count
         self._ending: list[trio.Event] = []
@@ -262,12 +262,12 @@ class RpcFrontActor:
         post, signals = self._inbox.post, self._signals
 
         def wake() -> None:
-            if _is_new(signals, (slot, None)):
+            if _is_new(signals, (connection, session_id, None)):
                 post(WakeSession(connection, session_id))
 
         def cancel() -> None:
             """The request names the present statement, so that it cannot hit a later one."""
-            if _is_new(signals, (slot, slot.newest)):
+            if _is_new(signals, (connection, session_id, slot.newest)):
                 soon(post, Submit(connection, (CancelRequest(session_id, slot.newest),)))
 
         soon = trio.lowlevel.current_trio_token().run_sync_soon
