@@ -5,6 +5,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
+from mynode.actors.shared.space import DiskSpace
 from mynode.base.disk.temporary import BlockFile
 from mynode.base.errors import DiskFullError
 from mynode.base.limits import KIB, MIB
@@ -204,3 +205,24 @@ async def test_a_temporary_file_leaves_the_reserve_alone(nursery, autojump_clock
         with pytest.raises(DiskFullError, match="reserve"):
             file.write(bytes(MIB // 2))
         assert await user("DROP TABLE t") == []
+
+
+async def test_a_node_that_waits_for_room_does_not_spin(nursery, autojump_clock, monkeypatch):
+    looks = []
+
+    def may_apply(space):
+        if space.engine is not cluster.engines[found[2].node]:
+            return True
+        looks.append(trio.current_time())
+        assert looks.count(looks[-1]) < 10
+        space._note_left_behind("its disk is full")
+        return False
+
+    async with small_disks(nursery) as (cluster, found):
+        with monkeypatch.context() as patched:
+            patched.setattr(DiskSpace, "is_short", lambda _: True)
+            patched.setattr(DiskSpace, "may_apply", may_apply)
+            assert await found[0](LONG_ROW) == []
+            await trio.sleep(1)
+        assert looks
+        await assert_alike(cluster)

@@ -124,9 +124,17 @@ class StateMachineActor:
                 assert_never(message)
 
     async def _wait_for_room(self, space: DiskSpace) -> None:
-        """Meanwhile, handle the messages that need not follow the entries. A snapshot must, and so ends the wait."""
+        """Meanwhile, handle the messages that need not follow the entries. A snapshot must, and so ends the wait.
+
+        Only time leads to another look at the disk. A look can cause a message, so a message must not cause a look.
+        """
         await trio.lowlevel.checkpoint()
-        while not space.may_apply():
+        look_at = trio.current_time()
+        while True:
+            if trio.current_time() >= look_at:
+                if space.may_apply():
+                    return
+                look_at = trio.current_time() + LOOK_AGAIN_S
             self._unhandled.extend(self._inbox.clear())
             for message in list(self._unhandled):
                 if isinstance(message, ReplaceMachine):
@@ -135,7 +143,7 @@ class StateMachineActor:
                     self._unhandled.remove(message)
                     await self._handle(message)
             self._serve_views()
-            with trio.move_on_after(LOOK_AGAIN_S):
+            with trio.move_on_at(look_at):
                 self._unhandled.extend(await self._inbox.drain())
 
     async def _apply(self, entries: tuple[Entry, ...]) -> None:
