@@ -66,13 +66,15 @@ class Layout:
 class Variables:
     """Keeps the values in a frame true to the declared types of their variables."""
 
-    __slots__ = ("_declared", "_frame", "_layout", "_variables")
+    __slots__ = ("_declared", "_frame", "_last_row", "_layout", "_variables")
 
     def __init__(self, frame: Frame, layout: Layout) -> None:
         self._frame = frame
         self._layout = layout
         self._variables = layout.program.variables
         self._declared = layout.declared.copy()
+        self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType] | None = None
+        """The names and types of the last whole row that was assigned, and its type. A loop repeats them."""
         frame.values, frame.types = layout.values.copy(), layout.types.copy()
 
     def begin(self, arguments: Row) -> None:
@@ -197,7 +199,9 @@ class Variables:
             extra_checks.report("strict_multi_assignment", error, self._frame.context)
         row = (None,) * len(types) if row is None else row
         if is_whole:
-            self.assign(targets[0], Record(tuple(names), row), record_type(names, types))
+            if (last := self._last_row) is None or last[0] is not names or last[1] is not types:
+                last = self._last_row = names, types, record_type(names, types)
+            self.assign(targets[0], Record(tuple(names), row), last[2])
             return
         for ordinal, target in enumerate(targets):
             self.assign(target, *((row[ordinal], types[ordinal]) if ordinal < len(row) else (None, TEXT)))
