@@ -6,7 +6,6 @@ from collections.abc import Callable
 from typing import Any
 
 import trio
-from trio.lowlevel import current_task, reschedule, wait_task_rescheduled
 
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import invariant, unreachable
@@ -102,16 +101,14 @@ class Inbox[T]:
 class Reply[T]:
     """The single answer to a request between actors. Answering never waits.
 
-    This uses Trio's scheduling directly, because a memory channel with one slot takes 50 % more time.
-
     Invariants: answered at most once, and at most one task waits. If the task no longer waits, the answer is dropped.
     """
 
-    __slots__ = ("_answer", "_task", "abandoned")
+    __slots__ = ("_answer", "_waiter", "abandoned")
 
     def __init__(self) -> None:
         self._answer: T | MyNodeError | None = None
-        self._task: trio.lowlevel.Task | None = None
+        self._waiter: trio.MemorySendChannel[None] | None = None
         self.abandoned = False
 
     @property
@@ -123,22 +120,29 @@ class Reply[T]:
         """Give the answer: a value, or the error that `wait` raises."""
         invariant(self._answer is None, "a request is answered only once")
         self._answer = value
-        if self._task is not None:
-            reschedule(self._task)
-            self._task = None
+        self._wake()
 
     def interrupt(self) -> None:
         """Let `arrived` return without an answer, and mark the request as abandoned."""
-        if self._task is not None:
-            reschedule(self._task)
-            self._abort(None)
+        self.abandoned |= self._waiter is not None
+        self._wake()
+
+    def _wake(self) -> None:
+        if (waiter := self._waiter) is not None:
+            self._waiter = None
+            waiter.send_nowait(None)
 
     async def arrived(self, *, shield: bool = False) -> None:
         """Wait for the answer without taking it. A cancellation marks the request as abandoned, unless `shield`."""
         if self._answer is None:
-            invariant(self._task is None, "one task waits for an answer")
-            self._task = current_task()
-            await wait_task_rescheduled(_go_on_waiting if shield else self._abort)
+            invariant(self._waiter is None, "one task waits for an answer")
+            self._waiter, woken = trio.open_memory_channel[None](1)
+            try:
+                with trio.CancelScope(shield=shield):
+                    await woken.receive()
+            except trio.Cancelled:
+                self._waiter, self.abandoned = None, True
+                raise
 
     def take(self) -> T:
         """Return the answer, which must have arrived, or raise it if it is an error."""
@@ -153,11 +157,6 @@ class Reply[T]:
         """Wait for the answer and take it. A cancellation marks the request as abandoned."""
         await self.arrived()
         return self.take()
-
-    def _abort(self, _raise_cancel: object) -> trio.lowlevel.Abort:
-        self._task = None
-        self.abandoned = True
-        return trio.lowlevel.Abort.SUCCEEDED
 
 
 class Forwarded[T](Reply[T]):
@@ -182,7 +181,3 @@ class Forwarded[T](Reply[T]):
     def outcome(self) -> T | MyNodeError:
         """The answer, which must have arrived."""
         return unreachable("a reply is posted when it is answered") if self._answer is None else self._answer
-
-
-def _go_on_waiting(_raise_cancel: object) -> trio.lowlevel.Abort:
-    return trio.lowlevel.Abort.FAILED
