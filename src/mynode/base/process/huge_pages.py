@@ -1,7 +1,7 @@
 """Moves the memory of a busy process into huge pages. Works only on Linux 6.1 and later, and does nothing elsewhere.
 
 A node runs much code for a moment each time that it wakes, and Python's code and objects are spread over thousands of
-pages. A huge page replaces 512. Without this, `select-only:16` (benches/postgres.py) takes about an eighth more
+pages. A huge page replaces 512. Without this, `select-only:16` (benches/postgres.py) takes about a tenth more
 processor time in a virtual machine.
 
 Asking for huge pages in advance would make an idle node larger. So only ranges that are in use are moved, afterwards.
