@@ -128,6 +128,10 @@ def function_for(function: Function, operands: Sequence[Expression], position: i
         return letters.with_ascii_pattern(function)
     if name in _SEARCHES and collation is not None:
         _for_searches(collation if "~" in name or name == "like" else decided(collation, position))
+    if name.startswith("hashtext") and not (collation is None or collation.is_deterministic or by_older_rules()):
+        raise FeatureNotSupportedError(  # Equal texts would get different hashes.
+            f"nondeterministic collations are not supported for {name}()", hint='Add COLLATE "C" to the operand.'
+        )
     return function
 
 
