@@ -3,6 +3,9 @@
 from __future__ import annotations
 
 import re
+import shlex
+import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -41,6 +44,20 @@ def test_the_programs_of_the_page_on_python(mynode_database: str, capsys: pytest
     for program in re.findall(r"^```python\n(import .*?)^```", page, re.MULTILINE | re.DOTALL):
         exec(re.sub(r"127\.0\.0\.1:960\d", mynode_database, program), {})
     assert capsys.readouterr().out.splitlines() == ["['id', 'name'] [(1, 'Ada')] SELECT 1", "1", "('Ada',)"]
+
+
+@pytest.mark.cluster
+@pytest.mark.skipif(shutil.which("grpcurl") is None, reason="grpcurl is not installed")
+@pytest.mark.parametrize("page", ["README.md", "docs/grpc.md"])
+def test_the_calls_of_grpcurl(page: str, mynode_database: str) -> None:
+    """The page shows parts of each answer, with `…` for the rest."""
+    text = re.sub(r"127\.0\.0\.1:960\d", mynode_database, (ROOT / page).read_text("utf-8").replace("\\\n", ""))
+    calls = re.findall(r"^    \$ (grpcurl .*)\n(.*)", text, re.MULTILINE)
+    assert calls
+    for command, shown in calls:
+        done = subprocess.run(shlex.split(command), stdout=subprocess.PIPE, stderr=subprocess.STDOUT, check=False)
+        printed = "".join(done.stdout.decode().split())
+        assert [part for part in "".join(shown.split()).split("…") if part.strip("{},") not in printed] == [], printed
 
 
 def test_the_page_on_the_shell_has_its_commands() -> None:
