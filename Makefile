@@ -57,7 +57,7 @@ soak: .venv/.dev .venv-release/.done ## Run the long forms of all tests, and the
 metamorphic: .venv/.dev ## Check 100,000 random queries against one another; prints the seed
 	@$(BIN)/python -m tests.support.metamorphic
 
-comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 and, if installed, PostgreSQL 15
+comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 and, if installed, PostgreSQL 18
 	@$(BIN)/python -m tests.support.sqlite_comparison
 	@$(BIN)/python -m tests.support.postgres_comparison
 	@$(BIN)/python -m tests.support.subquery_comparison
@@ -67,7 +67,7 @@ comparison: .venv/.dev ## Compare 100,000 random statements each with sqlite3 an
 isolation: .venv/.dev ## Run PostgreSQL's isolation specs on three nodes; SPECS=DIR names src/test/isolation of its source
 	@$(BIN)/python -m tests.support.isolation_specs $(SPECS)
 
-regression: .venv/.dev ## Compare PostgreSQL's regression files with PostgreSQL 15; FILES=DIR names src/test/regress/sql of its source
+regression: .venv/.dev ## Compare PostgreSQL's regression files with PostgreSQL 18; FILES=DIR names src/test/regress/sql of its source
 	@$(BIN)/python -m tests.support.regression_files $(FILES)
 
 applications: .venv/.dev ## Run well-known programs on three nodes; installs them into .venv-applications

@@ -27,7 +27,7 @@ def message(kind: bytes, body: bytes = b"") -> bytes:
 
 
 READY: Final = message(b"Z", b"I")
-WELCOME: Final = message(b"R", bytes(4)) + message(b"S", b"server_version\x0015.0\0") + READY
+WELCOME: Final = message(b"R", bytes(4)) + message(b"S", b"server_version\x0018.0\0") + READY
 COLUMNS: Final = message(b"T", b"\0\1a\0" + struct.pack("!ihihih", 0, 0, 23, 4, -1, 0))
 RESULT: Final = message(b"2") + COLUMNS + message(b"D", b"\0\1\0\0\0\x010") + message(b"C", b"SELECT 1\0") + READY
 """The answer to Bind, Describe, Execute and Sync."""

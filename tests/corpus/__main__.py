@@ -23,7 +23,7 @@ def pin(queries: list[Query]) -> None:
     """Writes PostgreSQL's answers into the files, and budgets for the queries that have none."""
     with own_postgres() as connection:
         if connection is None:
-            sys.exit("Answers come from PostgreSQL 15. Put its program `postgres` on the PATH.")
+            sys.exit("Answers come from PostgreSQL 18. Put its program `postgres` on the PATH.")
         connection.execute("SET timezone = 'UTC'")
         for statement in schema():
             connection.execute(statement)

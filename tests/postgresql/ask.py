@@ -1,4 +1,4 @@
-"""Makes random expressions and compares what PostgreSQL 15 and MyNode answer.
+"""Makes random expressions and compares what PostgreSQL 18 and MyNode answer.
 
     python tests/postgresql/ask.py KIND COUNT SEED [psql options]            prints where they differ
     python tests/postgresql/ask.py KIND COUNT SEED --store [psql options]    writes PostgreSQL's answers to KIND.txt

@@ -2,7 +2,7 @@
 
     python -m tests.support.isolation_specs DIR [NAME …] [--nodes 3] [--server HOST:PORT] [--diff]
 
-DIR is `src/test/isolation` of PostgreSQL 15's source. It holds the specs and PostgreSQL's output for them. Each spec
+DIR is `src/test/isolation` of PostgreSQL 18's source. It holds the specs and PostgreSQL's output for them. Each spec
 gets a database of its own. Its sessions default to READ COMMITTED, and are spread over the nodes.
 """
 
@@ -11,6 +11,7 @@ from __future__ import annotations
 import argparse
 import difflib
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Sequence
@@ -46,7 +47,7 @@ SUBJECTS = {
     "timeouts": "timeouts",
     "notifications": "async-notify",
 }
-"""All of PostgreSQL 15's specs on these subjects, whether or not MyNode can run them."""
+"""All of PostgreSQL 18's specs on these subjects, whether or not MyNode can run them."""
 SPECS = [name for names in SUBJECTS.values() for name in names.split()]
 NEEDS = {
     "eval-plan-qual": "inheritance, ctid",
@@ -68,7 +69,10 @@ _ENVIRONMENT = {
 
 
 def find_tester() -> Path | None:
-    return max(Path("/usr/lib/postgresql").glob("*/lib/pgxs/src/test/isolation/isolationtester"), default=None)
+    if shutil.which("pg_config") is None:
+        return None
+    libraries = Path(subprocess.check_output(["pg_config", "--pkglibdir"], text=True).strip())
+    return next(libraries.glob("pgxs/src/test/isolation/isolationtester"), None)
 
 
 def difference(directory: Path, name: str, output: str) -> list[str]:
@@ -152,7 +156,7 @@ async def run(tester: Path, options: argparse.Namespace) -> list[str]:
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description="Run PostgreSQL's isolation specs on MyNode.")
-    parser.add_argument("directory", type=Path, help="src/test/isolation of PostgreSQL 15's source")
+    parser.add_argument("directory", type=Path, help="src/test/isolation of PostgreSQL 18's source")
     parser.add_argument("names", nargs="*", help="the specs to run; by default, all on locks and notifications")
     parser.add_argument("--nodes", type=int, default=3, help="the size of the cluster")
     parser.add_argument("--server", help="HOST:PORT of a running server to use instead; creates databases there")
@@ -161,7 +165,7 @@ def main(arguments: list[str]) -> int:
     options = parser.parse_intermixed_args(arguments)
     tester, names = find_tester(), options.names or SPECS
     if tester is None:
-        parser.error("isolationtester was not found; on Debian, install postgresql-client-15")
+        parser.error("isolationtester was not found; put the programs of PostgreSQL 18 on the PATH")
     if missing := [name for name in names if not (options.directory / "specs" / f"{name}.spec").is_file()]:
         parser.error(f"{options.directory} has no specs/{missing[0]}.spec")
     differing = trio.run(run, tester, options)

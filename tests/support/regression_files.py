@@ -2,7 +2,7 @@
 
     python -m tests.support.regression_files DIR [NAME …] [--differences FILE] [--causes 40]
 
-DIR is `src/test/regress/sql` of PostgreSQL 15's source. Each file runs in a database of its own, after
+DIR is `src/test/regress/sql` of PostgreSQL 18's source. Each file runs in a database of its own, after
 `test_setup.sql`. Two answers are the same if they have the same rows in any order, or the same SQLSTATE.
 
 PostgreSQL runs only once: its answers are kept in DIR/answers. MyNode runs in this process, without a network.

@@ -21,8 +21,8 @@ from typing import Final
 
 from mynode import __version__
 
-POSTGRESQL_VERSION: Final = "15.18"
-POSTGRESQL_VERSION_NUMBER: Final = 150_018
+POSTGRESQL_VERSION: Final = "18.6"
+POSTGRESQL_VERSION_NUMBER: Final = 180_006
 FORMAT: Final = 4
 """The newest format that this program reads and writes."""
 PREVIOUS_FORMAT: Final = 3

@@ -158,12 +158,20 @@ READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA
 ALWAYS: Final = (
     Role(SUPERUSER_ID, SUPERUSER, can_login=True, is_superuser=True, creates_roles=True, creates_databases=True),
     Role(11, OPERATOR),
-    Role(3_373, "pg_monitor", member_of=(Membership(READ_ALL_SETTINGS), Membership(READ_ALL_STATS))),
+    Role(3_373, "pg_monitor", member_of=tuple(map(Membership, (READ_ALL_SETTINGS, READ_ALL_STATS, 3_377)))),
     Role(READ_ALL_SETTINGS, "pg_read_all_settings"),
     Role(READ_ALL_STATS, "pg_read_all_stats"),
     Role(SIGNAL_BACKEND, "pg_signal_backend"),
     Role(READ_ALL_DATA, "pg_read_all_data"),
     Role(WRITE_ALL_DATA, "pg_write_all_data"),
+    # What these allow does not exist in MyNode, or needs no privilege. Dumps and installers grant them all the same.
+    Role(3_377, "pg_stat_scan_tables"),
+    Role(4_544, "pg_checkpoint"),
+    Role(4_550, "pg_use_reserved_connections"),
+    Role(4_569, "pg_read_server_files"),
+    Role(4_570, "pg_write_server_files"),
+    Role(4_571, "pg_execute_server_program"),
+    Role(6_392, "pg_signal_autovacuum_worker"),
 )
 """The roles that exist without a record."""
 Roles = Mapping[str, Role]

@@ -108,7 +108,7 @@ _ADDITIONS: Final = (
 _COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, %s, DETERMINISTIC = %s)',
         collnamespace::regnamespace, collname, CASE collprovider WHEN 'i' THEN 'icu' ELSE 'libc' END,
         CASE WHEN collctype <> collcollate THEN format('LC_COLLATE = %L, LC_CTYPE = %L', collcollate, collctype)
-            ELSE format('LOCALE = %L', coalesce(colliculocale, collcollate)) END,
+            ELSE format('LOCALE = %L', coalesce(colllocale, collcollate)) END,
         collisdeterministic::text)
     FROM pg_collation WHERE collnamespace <> 'pg_catalog'::regnamespace ORDER BY oid"""
 _ENUMS: Final = """SELECT format('CREATE TYPE %I.%I AS ENUM (%s)', nspname, typname,

@@ -1,4 +1,4 @@
-"""The tables of `pg_catalog` and `information_schema` in PostgreSQL 15, from the file `postgresql_tables.txt`."""
+"""The tables of `pg_catalog` and `information_schema` in PostgreSQL 18, from the file `postgresql_tables.txt`."""
 
 from __future__ import annotations
 

@@ -121,9 +121,9 @@ def _groups(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _members(objects: CatalogObjects) -> Iterator[Row]:
-    for role in _roles(objects):
-        for membership in role.member_of:
-            yield membership.role, role.id, _roles_first(objects), membership.is_admin
+    memberships = ((role, membership) for role in _roles(objects) for membership in role.member_of)
+    for oid, (role, membership) in enumerate(memberships, FIRST_ID):
+        yield oid, membership.role, role.id, _roles_first(objects), membership.is_admin, role.inherits, True
 
 
 def _roles_first(objects: CatalogObjects) -> int:
@@ -257,7 +257,7 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_db_role_setting": Filling("setdatabase setrole setconfig", _stored_defaults),
     "pg_catalog.pg_file_settings": Filling("seqno name setting applied", _system_defaults),
     "pg_catalog.pg_group": Filling("groname grosysid grolist", _groups),
-    "pg_catalog.pg_auth_members": Filling("roleid member grantor admin_option", _members),
+    "pg_catalog.pg_auth_members": Filling("oid roleid member grantor admin_option inherit_option set_option", _members),
     "pg_catalog.pg_default_acl": Filling("oid defaclrole defaclnamespace defaclobjtype defaclacl", _defaults),
     **_GRANT_TABLES,
     "information_schema.enabled_roles": Filling(

@@ -306,7 +306,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_database": Filling(
         "oid datname datdba encoding datlocprovider datistemplate datallowconn datconnlimit dattablespace datcollate "
-        "datctype daticulocale datacl",
+        "datctype datlocale datacl",
         _databases,
     ),
     "pg_catalog.pg_tablespace": Filling(

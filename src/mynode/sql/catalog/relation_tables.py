@@ -136,11 +136,9 @@ def _attributes(objects: CatalogObjects) -> Iterator[Row]:
                 relation.oid,
                 column.name,
                 oid,
-                -1,
                 type_.length,
                 number,
                 int(type_.element is not None),
-                -1,
                 modifier,
                 known.by_value,
                 known.alignment,
@@ -249,12 +247,13 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, (ForeignKey, Index)) else (False, False)),
             0,
+            True,
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
         yield (
             oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0,
             *_referenced(check, objects),
-            True, False, None, check.condition, False, False, domain.oid,
+            True, False, None, check.condition, False, False, domain.oid, True,
         )  # fmt: skip
 
 
@@ -340,8 +339,8 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
         {"oid": by_oid, "relname": by_name},
     ),
     "pg_catalog.pg_attribute": Filling(
-        "attrelid attname atttypid attstattarget attlen attnum attndims attcacheoff atttypmod attbyval attalign "
-        "attstorage attnotnull atthasdef attidentity attgenerated attislocal attcollation attacl",
+        "attrelid attname atttypid attlen attnum attndims atttypmod attbyval attalign attstorage "
+        "attnotnull atthasdef attidentity attgenerated attislocal attcollation attacl",
         _attributes,
         {"attrelid": by_oid},
     ),
@@ -354,7 +353,7 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_constraint": Filling(
         "oid conname connamespace contype convalidated conrelid conindid confrelid confupdtype confdeltype "
-        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid",
+        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid conenforced",
         _constraints,
         {"oid": by_oid, "conrelid": by_oid},
     ),

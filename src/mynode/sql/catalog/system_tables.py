@@ -1,4 +1,4 @@
-"""The columns of all tables in `pg_catalog` and `information_schema`, as in PostgreSQL 15.
+"""The columns of all tables in `pg_catalog` and `information_schema`, as in PostgreSQL 18.
 
 They come from `binding.system_names`.
 """

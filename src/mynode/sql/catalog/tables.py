@@ -1,4 +1,4 @@
-"""The rows of the system tables. Every table of PostgreSQL 15 exists, but most of them are empty.
+"""The rows of the system tables. Every table of PostgreSQL 18 exists, but most of them are empty.
 
 The rows are computed once for each version of the catalog. A search for a value in some column uses a dictionary, which
 is computed on first use. A search for one table computes only the rows of that table (`Filling.by`).

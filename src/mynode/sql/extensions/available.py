@@ -11,16 +11,16 @@ from mynode.sql.functions.function import Function
 
 AVAILABLE: Final = {
     "btree_gin": ("1.3", "support for indexing common datatypes in GIN"),
-    "btree_gist": ("1.7", "support for indexing common datatypes in GiST"),
-    "citext": ("1.6", "data type for case-insensitive character strings"),
+    "btree_gist": ("1.8", "support for indexing common datatypes in GiST"),
+    "citext": ("1.8", "data type for case-insensitive character strings"),
     "hstore": ("1.8", "data type for storing sets of (key, value) pairs"),
     "pg_trgm": ("1.6", "text similarity measurement and index searching based on trigrams"),
-    "pgcrypto": ("1.3", "cryptographic functions"),
+    "pgcrypto": ("1.4", "cryptographic functions"),
     "plpgsql": ("1.0", "PL/pgSQL procedural language"),
     "unaccent": ("1.1", "text search dictionary that removes accents"),
     "uuid-ossp": ("1.1", "generate universally unique identifiers (UUIDs)"),
 }
-"""The version and the comment that each has in PostgreSQL 15."""
+"""The version and the comment that each has in PostgreSQL 18."""
 
 PLPGSQL: Final = Extension(13_556, "pg_catalog", "plpgsql", comment=AVAILABLE["plpgsql"][1])
 """Every database has it, without a record."""

@@ -187,7 +187,7 @@ FILLINGS: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_depend": Filling("classid objid refclassid refobjid deptype", _dependencies),
     "pg_catalog.pg_description": Filling("objoid classoid objsubid description", _comments),
-    "pg_catalog.pg_collation": Filling(f"{FIXED_TABLES['pg_catalog.pg_collation'].columns} colliculocale", _collations),
+    "pg_catalog.pg_collation": Filling(f"{FIXED_TABLES['pg_catalog.pg_collation'].columns} colllocale", _collations),
     "pg_catalog.pg_ts_config": Filling("oid cfgname cfgnamespace cfgowner cfgparser", _configurations),
     "pg_catalog.pg_ts_config_map": Filling("mapcfg maptokentype mapseqno mapdict", _mappings),
     "pg_catalog.pg_ts_dict": Filling("oid dictname dictnamespace dictowner dicttemplate dictinitoption", _dictionaries),

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from typing import Any, Final, Protocol
 
 from mynode.base.limits import LONG_BYTES
@@ -158,6 +159,16 @@ def _last_used(context: _Context, of: int | str) -> Value:
     return last_value if is_called else None
 
 
+def _dumped_state(context: _Context, oid: int) -> Iterator[Row]:
+    """pg_dump asks about all sequences at once, so one that it cannot read is NULL instead of an error."""
+    try:
+        state = context.numbers.state(_found(context, oid, "SELECT"), _current(context))
+    except InsufficientPrivilegeError, WrongObjectTypeError:
+        yield None, None
+    else:
+        yield state.last_value, state.is_called
+
+
 def with_last_value(context: _Context, row: Row) -> Row:
     """A row of `pg_sequences` with its last column, `last_value`. That is NULL without a privilege on the sequence."""
     try:
@@ -193,6 +204,13 @@ SEQUENCES: Final = (
         _last_used,
         takes_context=True,
         nullable=True,
+    ),
+    returning(
+        "pg_get_sequence_data",
+        (OID,),
+        (("last_value", BIGINT), ("is_called", BOOLEAN)),
+        _dumped_state,
+        takes_context=True,
     ),
 )
 _NAMES: Final = frozenset(function.name for function in _CHANGING) | {"pg_notify"}
