@@ -432,9 +432,13 @@ class RaftActor:
 
     def _publish_members(self) -> None:
         membership = self._published.membership
-        addresses = [self._links.address(voter, membership) for voter in membership.voters]
-        known = tuple(str(each) for each in addresses if each is not None)
-        self._published.known_members.value = KnownMembers(self._core.membership_index, known)
+        known = {node: str(at) for node in membership.members if (at := self._links.address(node, membership))}
+        self._published.known_members.value = KnownMembers(
+            self._core.membership_index,
+            tuple(known[node] for node in membership.voters if node in known),
+            tuple(known[node] for node in membership.replicas if node in known),
+            known.get(self._published.leader_id or 0, ""),
+        )
 
     def _hand_to_log_store(self) -> None:
         """Send work to log_store. If its inbox is full, try again with the next messages, at the latest with a tick."""
@@ -545,6 +549,7 @@ class RaftActor:
             self._last_leader = change.leader
         log.info("leader", term=change.term, leader=change.leader, role=change.role.value)
         self._published.leader.value = change
+        self._publish_members()
 
     def _refuse_all(self) -> None:
         """Answer all open requests, because the node is stopping."""

@@ -8,6 +8,7 @@
 | 4      | 0.4.0   | the cluster version                                                                          |
 |        |         | the lock messages `TablesLocked` and `Probe`                                                 |
 |        |         | grantors, owners and columns in lists of privileges (`relation.acl`)                         |
+|        |         | replicas in the configuration (`raft.membership`)                                            |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 

@@ -32,12 +32,14 @@ def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     run_node_process(load_config(config), follow_stdin=follow_stdin)
 
 
-def cluster(nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR) -> None:
+def cluster(
+    nodes: int | None = None, base_port: int = BASE_PORT, data_dir: Path = DATA_DIR, replicas: int | None = None
+) -> None:
     """Run a cluster and its console, until a signal. By default it has as many nodes as before, or `NODES`."""
     _prepare()
-    if nodes is None:
-        nodes = known_size(data_dir) or NODES
-    run_local_cluster(nodes, base_port, data_dir, _serve_console)
+    known_nodes, known_replicas = known_size(data_dir) or (NODES, 0)
+    nodes, replicas = known_nodes if nodes is None else nodes, known_replicas if replicas is None else replicas
+    run_local_cluster(nodes, replicas, base_port, data_dir, _serve_console)
 
 
 def _prepare() -> None:
@@ -67,6 +69,8 @@ def recognize(arguments: Sequence[str]) -> Callable[[], None] | None:
                 call = partial(call, config=Path(value))
             case "cluster", "--nodes" if value.isdecimal():
                 call = partial(call, nodes=int(value))
+            case "cluster", "--replicas" if value.isdecimal():
+                call = partial(call, replicas=int(value))
             case "cluster", "--base-port" if value.isdecimal():
                 call = partial(call, base_port=int(value))
             case "cluster", "--data-dir" if value:

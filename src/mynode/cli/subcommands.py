@@ -139,9 +139,13 @@ def cluster(
     ] = None,
     base_port: Annotated[int, typer.Option(help="Port of node 1; the others use the next ones.")] = servers.BASE_PORT,
     data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = servers.DATA_DIR,
+    replicas: Annotated[
+        int | None,
+        typer.Option(min=0, help="Further nodes that serve clients, but do not vote; as many as last time by default."),
+    ] = None,
 ) -> None:
     """Run a cluster on this machine, with one process per node, until SIGTERM or Ctrl-C."""
-    servers.cluster(nodes, base_port, data_dir)
+    servers.cluster(nodes, base_port, data_dir, replicas)
 
 
 @app.command()
@@ -265,11 +269,12 @@ def members_list(
 def members_add(
     node: Annotated[str, typer.Argument(metavar="ID=HOST:PORT", help="The new node, which must be running.")],
     addresses: _Addresses = None,
-    timeout: Annotated[float, typer.Option(help="Seconds to wait for the node to catch up and become a voter.")] = 600,
+    timeout: Annotated[float, typer.Option(help="Seconds to wait for the node to catch up.")] = 600,
+    replica: Annotated[bool, typer.Option("--replica", help="It serves clients, but never votes or leads.")] = False,
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
-    """Add a node that was started with the setting `join`, and wait until it is a voter."""
-    raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout))
+    """Add a node that was started with the setting `join`, or make a replica a voter. Waits until it has caught up."""
+    raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout, as_replica=replica))
 
 
 @members_app.command("move")

@@ -2,7 +2,7 @@
 
 | path | contents |
 |---|---|
-| `cluster.toml` | the cluster's id and its number of nodes, written once |
+| `cluster.toml` | the cluster's id, its number of voters, and the number of replicas at the last start |
 | `cluster.lock` | locked while a launcher runs |
 | `cluster-token` | the secret that nodes and operators share, created once; only its owner can read it |
 | `node-N/node.toml` | node N's configuration, written at every start |
@@ -31,11 +31,12 @@ from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE, UNFINISHE
 
 
 class ClusterPlan(Frozen):
-    """The nodes of a cluster on this machine, and the paths of their files."""
+    """The nodes of a cluster on this machine, and the paths of their files. `members` includes the `replicas`."""
 
     cluster_id: str
     directory: Path
     members: Mapping[NodeId, Address]
+    replicas: tuple[NodeId, ...] = ()
 
     def node_directory(self, node_id: NodeId) -> Path:
         """The data directory of one node."""
@@ -55,6 +56,11 @@ class ClusterPlan(Frozen):
         """The addresses of all nodes."""
         return tuple(self.members.values())
 
+    @property
+    def voters(self) -> dict[NodeId, Address]:
+        """The nodes that found the cluster. The replicas join it."""
+        return {node_id: address for node_id, address in self.members.items() if node_id not in self.replicas}
+
 
 def local_members(nodes: int, base_port: int) -> dict[NodeId, Address]:
     """Addresses for nodes 1 to `nodes`: 127.0.0.1 with ports from `base_port` on. Raises `ConfigError`."""
@@ -66,8 +72,10 @@ def local_members(nodes: int, base_port: int) -> dict[NodeId, Address]:
 
 
 @contextlib.contextmanager
-def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -> Iterator[ClusterPlan]:
-    """Open the cluster's directory, or create it, and hold its lock during the block.
+def open_cluster_directory(
+    directory: Path, members: Mapping[NodeId, Address], replicas: int = 0
+) -> Iterator[ClusterPlan]:
+    """Open the cluster's directory, or create it, and hold its lock during the block. The last members are `replicas`.
 
     Raises `DataDirectoryError` if it cannot be written, belongs to a cluster of another size, or is in use.
     """
@@ -90,41 +98,44 @@ def open_cluster_directory(directory: Path, members: Mapping[NodeId, Address]) -
             fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except OSError as error:
             raise DataDirectoryError(f"data directory {directory} is in use by another running cluster") from error
-        yield ClusterPlan(_cluster_id(directory, len(members)), directory, members)
+        nodes = len(members) - replicas
+        yield ClusterPlan(_cluster_id(directory, nodes, replicas), directory, members, tuple(members)[nodes:])
 
 
-def _cluster_id(directory: Path, nodes: int) -> str:
-    """The id in `cluster.toml`; writes the file first if it does not exist."""
-    try:
-        if not (directory / CLUSTER_FILE).exists():
-            write_cluster_file(directory, secrets.token_hex(8), nodes)
-    except OSError as error:
-        raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
-    cluster_id, known_nodes = _read_cluster_file(directory)
+def _cluster_id(directory: Path, nodes: int, replicas: int) -> str:
+    """The id in `cluster.toml`; writes the file first if it does not exist, or has another number of replicas."""
+    known = _read_cluster_file(directory) if (directory / CLUSTER_FILE).exists() else None
+    cluster_id, known_nodes, _ = known or (secrets.token_hex(8), nodes, replicas)
     if known_nodes != nodes:
         raise DataDirectoryError(f"data directory {directory} belongs to a cluster of {known_nodes} nodes, not {nodes}")
+    try:
+        if known != (cluster_id, nodes, replicas):
+            write_cluster_file(directory, cluster_id, nodes, replicas)
+    except OSError as error:
+        raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
     return cluster_id
 
 
-def known_size(directory: Path) -> int | None:
-    """The number of nodes of the cluster in `directory`; None if there is none. Raises `DataDirectoryError`."""
-    return _read_cluster_file(directory)[1] if (directory / CLUSTER_FILE).exists() else None
+def known_size(directory: Path) -> tuple[int, int] | None:
+    """The numbers of voters and replicas of the cluster in `directory`, if any. Raises `DataDirectoryError`."""
+    return _read_cluster_file(directory)[1:] if (directory / CLUSTER_FILE).exists() else None
 
 
-def _read_cluster_file(directory: Path) -> tuple[str, int]:
+def _read_cluster_file(directory: Path) -> tuple[str, int, int]:
     path = directory / CLUSTER_FILE
     try:
         known = tomllib.loads(path.read_text("utf-8"))
-        return str(known["cluster_id"]), int(known["nodes"])
+        return str(known["cluster_id"]), int(known["nodes"]), int(known.get("replicas", 0))
     except OSError as error:
         raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
     except (tomllib.TOMLDecodeError, UnicodeDecodeError, KeyError, ValueError) as error:
         raise DataDirectoryError(f"{path} is damaged: {error}") from error
 
 
-def write_cluster_file(directory: Path, cluster_id: str, nodes: int) -> None:
+def write_cluster_file(directory: Path, cluster_id: str, nodes: int, replicas: int = 0) -> None:
     """Write `cluster.toml`. Raises `OSError`."""
-    durable.write_file(directory / CLUSTER_FILE, f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n'.encode())
+    text = f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n' + (f"replicas = {replicas}\n" if replicas else "")
+    durable.write_file(directory / CLUSTER_FILE, text.encode())
 
 
 def write_node_configs(plan: ClusterPlan, settings: Mapping[str, str | int]) -> None:
@@ -135,16 +146,18 @@ def write_node_configs(plan: ClusterPlan, settings: Mapping[str, str | int]) -> 
         ConfigError: the token cannot be written, or is invalid.
     """
     ClusterToken.make(plan.token_file)
-    members = ["", "[members]", *(f'{member} = "{at}"' for member, at in plan.members.items())]
-    for number, address in plan.members.items():
+    members = ["", "[members]", *(f'{member} = "{at}"' for member, at in plan.voters.items())]
+    for number, address in plan.voters.items():
         _write_config(plan, number, address, settings, members)
+    for number in plan.replicas:
+        write_joining_config(plan, number, plan.members[number], settings)
 
 
 def write_joining_config(
     plan: ClusterPlan, number: NodeId, address: Address, settings: Mapping[str, str | int]
 ) -> None:
     """Write the `node.toml` of a node that joins the plan's cluster. Raises `DataDirectoryError`."""
-    join = ", ".join(f'"{member}"' for member in plan.addresses)
+    join = ", ".join(f'"{member}"' for member in plan.voters.values())
     _write_config(plan, number, address, settings, [f"join = [{join}]"])
 
 

@@ -11,8 +11,10 @@ from typing import TypeAlias
 import trio
 
 from mynode.base.address import Address
-from mynode.base.errors import AddressInUseError
+from mynode.base.errors import AddressInUseError, OperationRefusedError
 from mynode.base.ids import NodeId
+from mynode.base.security.access import parse_target
+from mynode.base.security.cluster_token import ClusterToken
 from mynode.cluster import survey
 from mynode.cluster.directory import (
     ClusterPlan,
@@ -24,6 +26,11 @@ from mynode.cluster.directory import (
 from mynode.cluster.faults import Faults
 from mynode.cluster.launcher import Launcher
 from mynode.cluster.terminal import Terminal
+from mynode.raft.membership import ChangeKind, MembershipChange
+from mynode.rpc.bridge import open_bridge
+from mynode.rpc.operator import ask_members
+lazy from mynode.cluster.admin.leader import ask_leader
+lazy from mynode.cluster.admin.members import change_members, wait_for_replica
 
 DEFAULT_BASE_PORT = 9601
 DEFAULT_DIRECTORY = Path("data")
@@ -35,17 +42,17 @@ _PATIENCE_S = 20
 ServeConsole: TypeAlias = Callable[[ClusterPlan, Address, Faults], Awaitable[None]]
 
 
-def run_local_cluster(nodes: int, base_port: int, directory: Path, serve_console: ServeConsole) -> None:
+def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path, serve_console: ServeConsole) -> None:
     """Run the cluster and its console until a signal.
 
     Raises `ConfigError`, `DataDirectoryError`, `AddressInUseError`.
     """
-    members = local_members(nodes, base_port)
+    members = local_members(nodes, base_port) | local_members(nodes + replicas, base_port)
     terminal = Terminal(sys.stdout)
-    with open_cluster_directory(directory, members) as plan:
+    with open_cluster_directory(directory, members, replicas) as plan:
         check_addresses_free(plan.addresses)
-        write_node_configs(plan, {"log_format": "console", "max_memory": f"{MEMORY_PERCENT // nodes}%"})
-        terminal.say(f"starting {nodes} nodes with data in {directory}")
+        write_node_configs(plan, {"log_format": "console", "max_memory": f"{MEMORY_PERCENT // len(members)}%"})
+        terminal.say(f"starting {_size(plan)} with data in {directory}")
         console = Address("127.0.0.1", base_port - 1)
         beside: list[Callable[[Faults], Awaitable[None]]] = [partial(_announce_leader, plan, terminal, console)]
         try:
@@ -61,13 +68,39 @@ def run_local_cluster(nodes: int, base_port: int, directory: Path, serve_console
 
 async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address, _: Faults) -> None:
     """Wait for a leader, then print how to connect."""
-    leader = None
+    leader, voters = None, tuple(plan.voters.values())
     with trio.move_on_after(_PATIENCE_S):
-        leader = await survey.wait_for_leader(plan.addresses)
+        leader = await survey.wait_for_leader(voters)
     if leader is None:
         terminal.say(f"no leader was elected within {_PATIENCE_S} s; see the nodes' logs above")
-        leader = await survey.wait_for_leader(plan.addresses)
+        leader = await survey.wait_for_leader(voters)
+    if plan.replicas:
+        await _add_replicas(plan, terminal)
     terminal.say(_welcome(plan, leader, console))
+
+
+async def _add_replicas(plan: ClusterPlan, terminal: Terminal) -> None:
+    """Add those that are no members yet, move those that have another port now, and give them a moment to catch up."""
+    cluster, token = parse_target(",".join(map(str, plan.voters.values()))), ClusterToken.read(plan.token_file)
+    async with open_bridge():
+        known = {
+            member.node_id: member.address
+            for member in (await ask_leader(cluster, partial(ask_members, token=token))).members
+        }
+        for node_id in plan.replicas:
+            kind, address = ChangeKind.MOVE if node_id in known else ChangeKind.ADD_REPLICA, str(plan.members[node_id])
+            try:
+                if known.get(node_id) != address:
+                    await change_members(cluster, token, MembershipChange(kind, node_id, address))
+                with trio.move_on_after(_PATIENCE_S):
+                    await wait_for_replica(cluster, token, node_id)
+            except OperationRefusedError as error:
+                terminal.say(f"node {node_id} is not a replica: {error.message}")
+
+
+def _size(plan: ClusterPlan) -> str:
+    replicas = f" and {len(plan.replicas)} replica{'s' * (len(plan.replicas) > 1)}" if plan.replicas else ""
+    return f"{len(plan.voters)} nodes{replicas}"
 
 
 def _welcome(plan: ClusterPlan, leader: NodeId, console: Address) -> str:
@@ -79,7 +112,7 @@ def _welcome(plan: ClusterPlan, leader: NodeId, console: Address) -> str:
     return "\n".join(
         [
             "",
-            f"MyNode is ready: {len(plan.members)} nodes, node {leader} leads. Ctrl-C stops them; the data stays.",
+            f"MyNode is ready: {_size(plan)}, node {leader} leads. Ctrl-C stops them; the data stays.",
             "",
             f"  See it work http://{console}",
             f"  SQL shell   {shell}",

@@ -32,12 +32,16 @@ async def wait_for_leader(addresses: Sequence[Address], *, accept: Callable[[Nod
 
 
 def agreed_leader(reports: Sequence[StatusReport]) -> NodeId | None:
-    """The node that leads and that a majority of all nodes, including itself, follows; None if there is none."""
+    """The node that leads and that a majority of all nodes but replicas follows, itself too; None if there is none."""
     statuses = [report.status for report in reports if report.status is not None]
     for candidate in statuses:
+        replicas = {str(peer.address) for peer in candidate.peers if peer.is_replica}
+        voters = [report.status for report in reports if report.address not in replicas]
         followers = [
-            status for status in statuses if (status.leader_id, status.term) == (candidate.node_id, candidate.term)
+            status
+            for status in voters
+            if status and (status.leader_id, status.term) == (candidate.node_id, candidate.term)
         ]
-        if candidate.role is Role.LEADER and 2 * len(followers) > len(reports):
+        if candidate.role is Role.LEADER and 2 * len(followers) > len(voters):
             return candidate.node_id
     return None

@@ -40,6 +40,7 @@ class NodeCollector(Collector):
         for name, text, value in (
             ("raft_term", "Raft's current term.", status.term),
             ("raft_is_leader", "1 on the leader, else 0.", int(status.role is Role.LEADER)),
+            ("raft_is_replica", "1 on a replica, else 0.", int(status.role is Role.REPLICA)),
             ("raft_has_leader", "1 if the node knows a leader, else 0.", int(status.leader_id is not None)),
             ("raft_commit_index", "The newest log entry known to be committed.", status.commit_index),
             ("raft_applied_index", "The newest log entry applied to the data.", status.applied_index),

@@ -114,6 +114,7 @@ from mynode.base.errors import (
     MyNodeError,
     NoQuorumError,
     NotLeaderError,
+    OperationRefusedError,
     OutcomeUnknownError,
     ProtocolViolationError,
     ShuttingDownError,
@@ -127,13 +128,14 @@ from mynode.base.limits import (
 )
 from mynode.base.memory_shares import MemoryShares
 from mynode.machine.machine import Machine, MachineStatus
+from mynode.mvcc.cluster_version import named_nodes
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
 from mynode.node.reports import SharedAsk, members_report, status_report
 from mynode.node.surroundings import Surroundings, Timing
 from mynode.raft.config import RaftConfig, Restored
 from mynode.raft.core import RaftCore
-from mynode.raft.effects import RaftStatus, Snapshot
+from mynode.raft.effects import RaftStatus, Role, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message
@@ -702,13 +704,23 @@ class Node:
         if change.kind is ChangeKind.REMOVE and change.node_id == self._identity.node_id:
             leader = await self.transfer_leadership(None)
             raise NotLeaderError(f"node {leader} leads now and can remove this node")
+        if change.kind is ChangeKind.ADD_REPLICA and (older := self.releases.older_members()):
+            raise OperationRefusedError(
+                "a replica cannot be added until all nodes are upgraded",
+                hint=f"Start the new version on {named_nodes(older)}.",
+            )
         reply: Reply[Membership] = Reply()
         ask = ChangeAsk(self._proposal_ids.next(), change, reply)
         if not self._raft_inbox.offer(ask):
             raise ShuttingDownError.of_node()
         with trio.move_on_after(CHANGE_TIMEOUT_S):
             membership = await reply.wait()
-            log.info("members changed", voters=list(membership.voters), learners=list(membership.learners))
+            log.info(
+                "members changed",
+                voters=list(membership.voters),
+                learners=list(membership.learners),
+                replicas=list(membership.replicas),
+            )
             return
         raise OutcomeUnknownError(
             "the change of the members was not committed in time, but may still be",
@@ -804,5 +816,6 @@ class Node:
 
 def _refusal(health: Health, raft: PublishedRaft) -> MyNodeError | None:
     """The error that sends clients to other nodes; None if this node is fine, or if no others can serve them."""
-    refusal = health.refusal()
-    return refusal if refusal is not None and len(raft.membership.voters) > 2 and raft.leader_id is not None else None
+    if (refusal := health.refusal()) is None or raft.leader_id is None:
+        return None
+    return refusal if len(raft.membership.voters) > 2 or raft.standing.role is Role.REPLICA else None

@@ -56,6 +56,7 @@ def members_report(raft: RaftStatus, identity: NodeIdentity, find_address: FindA
                 is_voter=member in membership.voters,
                 is_leader=member == raft.leader,
                 lag_entries=lags.get(member),
+                is_replica=member in membership.replicas,
             )
             for member in sorted(membership.members)
         ),
@@ -86,6 +87,7 @@ def status_report(
             lag_entries=max(0, raft.last_index - peer.match_index) if peer.state else 0,
             state=peer.state,
             last_heard_ms=None if peer.ticks_since_heard is None else peer.ticks_since_heard * tick_ms,
+            is_replica=peer.peer in raft.membership.replicas,
         )
         for peer in raft.peers
         if (address := find_address(peer.peer, raft.membership)) is not None

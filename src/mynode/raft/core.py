@@ -11,7 +11,7 @@ The core dispatches events, changes roles and terms, and finishes each step. The
 | `receiver` | a follower's appends, conflicts and hints | section 5.3 |
 | `replication` | a leader's appends, commitment, check-quorum | section 5.3, 5.4.2; dissertation 6.2, 10.2 |
 | `progress` | what a leader knows about one follower | section 5.3 |
-| `membership` | the voters and learners, and how they change | dissertation chapter 4 |
+| `membership` | the voters, learners and replicas, and how they change | dissertation chapter 4 |
 | `snapshots` | the state, sent to followers that need entries older than the log | section 7; dissertation chapter 5 |
 | `proposals` | clients' proposals until they are delivered | section 8 |
 | `read_index` | linearizable reads | section 8; dissertation 6.4 |
@@ -225,7 +225,9 @@ class RaftCore:
     def standing(self) -> Standing:
         """Where this node stands now."""
         state, log = self._state, self._state.log
-        role = state.role if state.role is not Role.FOLLOWER or state.is_voter else Role.LEARNER
+        role = state.role
+        if role is Role.FOLLOWER and not state.is_voter:
+            role = Role.REPLICA if state.is_replica else Role.LEARNER
         return Standing(
             role, state.term, state.commit, log.last_index, log.last_term, log.durable_index, self.has_lease()
         )
@@ -456,6 +458,8 @@ class RaftCore:
         if self._leadership is None:
             if self._election.timed_out:
                 self._begin_pre_vote()
+            elif self._election.misses_leader:
+                self._look_for_leader()
             return
         self._leadership.tick(is_last=is_last)
         self._proposals.append_if_time_fell()
@@ -521,6 +525,14 @@ class RaftCore:
         self._set_leader(None)
         self._election.start_pre_vote()
         self._count_votes()
+
+    def _look_for_leader(self) -> None:
+        """A replica forgets a silent leader, so that its clients go elsewhere.
+
+        It asks for pre-votes, but stays a follower and counts none. If it has been removed, the leader answers so.
+        """
+        self._set_leader(None)
+        self._election.start_pre_vote()
 
     def _campaign(self, cause: Cause, *, transfer: bool) -> None:
         """Enter a new term as its candidate, with this node's own vote (section 5.2)."""

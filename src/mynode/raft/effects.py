@@ -21,6 +21,7 @@ class Role(Enum):
     CANDIDATE = "candidate"
     LEADER = "leader"
     LEARNER = "learner"
+    REPLICA = "replica"
 
 
 class HardState(Frozen):
@@ -139,7 +140,7 @@ class TransferRefusal(Enum):
     NOT_LEADER = "this node does not lead"
     LEADS_ALREADY = "it is already the leader"
     UNKNOWN_NODE = "no member has this id"
-    LEARNER = "a learner cannot lead"
+    LEARNER = "a learner or a replica cannot lead"
     NO_OTHER_VOTER = "there is no other voter"
     RUNNING = "leadership is being handed over to another node"
     SILENT = "the leader has not heard from it lately"

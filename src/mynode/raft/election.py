@@ -95,6 +95,13 @@ class Election:
         is_able = state.may_campaign and state.installing is None and not state.is_disk_stuck
         return state.now >= self._deadline and is_able
 
+    @property
+    def misses_leader(self) -> bool:
+        """Whether this node is a replica, and has heard no leader for an election timeout."""
+        state = self._state
+        is_due = state.is_replica and not state.is_removed and state.now >= self._deadline
+        return is_due and self.ticks_since_leader >= state.config.election_ticks
+
     # --- campaigning -------------------------------------------------------------------------------------------------
 
     def start_pre_vote(self) -> None:

@@ -1,4 +1,4 @@
-"""Who takes part in consensus: voters and learners, and how an operator changes them, one step at a time.
+"""Who takes part in consensus: voters, learners and replicas, and how an operator changes them, one step at a time.
 
 A configuration is the payload of an `EntryKind.CONFIG` log entry. Each node uses the newest one in its log, committed
 or not (dissertation 4.1). Only one node is added, promoted or removed at a time, so that every majority of the old
@@ -11,11 +11,16 @@ voters overlaps with every majority of the new ones:
 
 | payload       | is                                                             |
 |---------------|----------------------------------------------------------------|
-| configuration | msgpack [voters, learners, removed]                            |
+| configuration | msgpack [voters, learners, removed], or                        |
+|               | [voters, learners, removed, replicas] if there are replicas    |
 | voters        | [[node id, address, incarnation], …], ascending by id;         |
-|               | learners likewise                                              |
+|               | learners and replicas likewise                                 |
 | incarnation   | str, of the node's data directory; empty while it is not known |
 | removed       | [node id, …], ascending                                        |
+
+Learners and replicas receive the log, and count in no quorum. A learner is on its way to becoming a voter, so the
+others wait for it where they wait for voters, and it has no clients. A replica has clients, and is left behind if it is
+slow.
 
 Addresses are opaque to Raft. The id of a removed node is never used again, so that nothing the old node still holds or
 says, however late, can be mistaken for a member's (RethinkDB lost updates that way: issue 5289).
@@ -46,7 +51,9 @@ class ChangeKind(Enum):
 
     ADD_LEARNER = "add a learner"
     """The node receives the log but does not count in any quorum, so it can catch up without risk (4.2.1)."""
-    PROMOTE = "make a learner a voter"
+    ADD_REPLICA = "add a replica"
+    """New in format 4."""
+    PROMOTE = "make a learner or a replica a voter"
     REMOVE = "remove a node"
     MOVE = "change a member's address"
 
@@ -60,7 +67,7 @@ class ChangeRefusal(Enum):
     UNHEALTHY = "fewer than a majority of the remaining voters have answered lately"
     MEMBER_ALREADY = "it is a member already"
     NOT_MEMBER = "it is not a member"
-    NOT_LEARNER = "it is not a learner"
+    NOT_LEARNER = "it is a voter already"
     LAST_VOTER = "it is the last voter"
     REMOVED_BEFORE = "a node with this id was removed, and ids are never reused"
     ADDRESS_TAKEN = "another member has this address"
@@ -71,7 +78,7 @@ class ChangeRefusal(Enum):
 
 
 class MembershipChange(Frozen):
-    """One step from one configuration to the next. Only `ADD_LEARNER` and `MOVE` use `address`."""
+    """One step from one configuration to the next. `PROMOTE` and `REMOVE` do not use `address`."""
 
     kind: ChangeKind
     node_id: NodeId
@@ -80,20 +87,21 @@ class MembershipChange(Frozen):
 
 @dataclass(frozen=True, slots=True)
 class Membership:
-    """A configuration: each member's address by its id, ascending. A node is a voter, a learner, removed or unknown.
+    """A configuration: each member's address by its id, ascending.
 
-    `incarnations` holds the known incarnations of members.
+    A node is a voter, a learner, a replica, removed or unknown. `incarnations` holds the known incarnations of members.
     """
 
     voters: Mapping[NodeId, str] = field(default_factory=dict)
     learners: Mapping[NodeId, str] = field(default_factory=dict)
     removed: frozenset[NodeId] = frozenset()
     incarnations: Mapping[NodeId, Incarnation] = field(default_factory=dict)
+    replicas: Mapping[NodeId, str] = field(default_factory=dict)
 
     @property
     def members(self) -> Mapping[NodeId, str]:
-        """Voters and learners: their addresses by node id."""
-        return {**self.voters, **self.learners}
+        """Voters, learners and replicas: their addresses by node id."""
+        return {**self.voters, **self.learners, **self.replicas}
 
     @property
     def quorum(self) -> int:
@@ -111,22 +119,25 @@ class Membership:
 
     def moved(self, addresses: Mapping[NodeId, str]) -> Membership:
         """The same members, at these addresses. Empty addresses, and those of other nodes, are ignored."""
-        voters = {node_id: addresses.get(node_id) or old for node_id, old in self.voters.items()}
-        learners = {node_id: addresses.get(node_id) or old for node_id, old in self.learners.items()}
-        return replace(self, voters=voters, learners=learners)
+        voters, learners, replicas = (
+            {node_id: addresses.get(node_id) or old for node_id, old in nodes.items()}
+            for nodes in (self.voters, self.learners, self.replicas)
+        )
+        return replace(self, voters=voters, learners=learners, replicas=replicas)
 
     def after(self, change: MembershipChange) -> Membership | ChangeRefusal:
         """The configuration after the change, or the reason why the change is not allowed."""
-        node_id, voters, learners, removed = change.node_id, dict(self.voters), dict(self.learners), self.removed
+        node_id, removed = change.node_id, self.removed
+        voters, learners, replicas = dict(self.voters), dict(self.learners), dict(self.replicas)
         match change.kind:
-            case ChangeKind.ADD_LEARNER:
+            case ChangeKind.ADD_LEARNER | ChangeKind.ADD_REPLICA:
                 if (refusal := self._refusal_to_add(change)) is not None:
                     return refusal
-                learners[node_id] = change.address
+                (learners if change.kind is ChangeKind.ADD_LEARNER else replicas)[node_id] = change.address
             case ChangeKind.PROMOTE:
-                if node_id not in learners:
+                if node_id not in learners and node_id not in replicas:
                     return ChangeRefusal.NOT_LEARNER if node_id in voters else ChangeRefusal.NOT_MEMBER
-                voters[node_id] = learners.pop(node_id)
+                voters[node_id] = (learners if node_id in learners else replicas).pop(node_id)
             case ChangeKind.MOVE:
                 if node_id not in self.members:
                     return ChangeRefusal.NOT_MEMBER
@@ -138,12 +149,12 @@ class Membership:
                     return ChangeRefusal.NOT_MEMBER
                 if list(voters) == [node_id]:
                     return ChangeRefusal.LAST_VOTER
-                voters.pop(node_id, None)
-                learners.pop(node_id, None)
+                for nodes in (voters, learners, replicas):
+                    nodes.pop(node_id, None)
                 removed |= {node_id}
         incarnations = {known: each for known, each in self.incarnations.items() if known not in removed}
-        after = Membership(_ascending(voters), _ascending(learners), removed, incarnations)
-        return _if_it_fits(after) if change.kind is ChangeKind.ADD_LEARNER else after
+        after = Membership(_ascending(voters), _ascending(learners), removed, incarnations, _ascending(replicas))
+        return after if node_id in self.members else _if_it_fits(after)
 
     def _refusal_to_add(self, change: MembershipChange) -> ChangeRefusal | None:
         if change.node_id in self.members:
@@ -170,7 +181,8 @@ def encode_membership(membership: Membership) -> bytes:
     def items(nodes: Mapping[NodeId, str]) -> list[tuple[NodeId, str, Incarnation]]:
         return [(node_id, address, membership.incarnations.get(node_id, "")) for node_id, address in nodes.items()]
 
-    encoded: bytes = msgpack.packb([items(membership.voters), items(membership.learners), sorted(membership.removed)])
+    lists = [items(membership.voters), items(membership.learners), sorted(membership.removed)]
+    encoded: bytes = msgpack.packb([*lists, items(membership.replicas)] if membership.replicas else lists)
     return encoded
 
 
@@ -178,17 +190,20 @@ def decode_membership(payload: bytes) -> Membership:
     """The configuration that a payload encodes. Raises `ProtocolViolationError` if it is malformed."""
     try:
         match msgpack.unpackb(payload):
-            case [list(voters), list(learners), list(removed)] if all(type(each) is int for each in removed):
-                incarnations: dict[NodeId, Incarnation] = {}
+            case [list(voters), list(learners), list(removed), *rest] if len(rest) <= 1 and all(
+                type(each) is int for each in removed
+            ):
+                known: dict[NodeId, Incarnation] = {}
+                replicas = _nodes(rest[0], known) if rest else {}
                 membership = Membership(
-                    _nodes(voters, incarnations), _nodes(learners, incarnations), frozenset(removed), incarnations
+                    _nodes(voters, known), _nodes(learners, known), frozenset(removed), known, replicas
                 )
             case _:
-                raise ProtocolViolationError("a configuration is not three lists of nodes")
+                raise ProtocolViolationError("a configuration is not three or four lists of nodes")
     except (ValueError, TypeError, msgpack.UnpackException) as error:
         raise ProtocolViolationError(f"a configuration is malformed: {error}") from error
-    if not membership.voters or membership.voters.keys() & membership.learners.keys():
-        raise ProtocolViolationError("a configuration has no voter, or a node that is voter and learner")
+    if not voters or len(membership.members) < len(voters) + len(learners) + len(replicas):
+        raise ProtocolViolationError("a configuration has no voter, or a node with two roles")
     if membership.removed & membership.members.keys():
         raise ProtocolViolationError("a configuration has a member that was removed")
     return membership

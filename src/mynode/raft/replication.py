@@ -47,7 +47,7 @@ class Leadership:
         - the log's entries from `first_index` on are of this term, and no others are;
         - only entries of this term are committed by counting (Figure 8, see `advance_commit`);
         - a peer's match_index is at most the log's last_index;
-        - each other member, voter or learner, has a `Progress`; only voters count in a quorum.
+        - each other member has a `Progress`; only voters count in a quorum.
     """
 
     def __init__(self, state: NodeState) -> None:
@@ -402,7 +402,7 @@ class Leadership:
             return after
         if change.kind is ChangeKind.MOVE and state.addresses.get(change.node_id, "") not in ("", change.address):
             return ChangeRefusal.ELSEWHERE
-        if change.kind is ChangeKind.PROMOTE and change.node_id in state.membership.learners:
+        if change.kind is ChangeKind.PROMOTE:
             progress = self.progress[change.node_id]
             lacks = state.log.last_index - progress.match_index
             if not self._was_heard(progress) or progress.match_index == 0 or lacks > state.config.caught_up_entries:
@@ -483,8 +483,7 @@ class Leadership:
         if to == state.node_id:
             return TransferRefusal.LEADS_ALREADY
         if to not in state.membership.voters:
-            is_learner = to in state.membership.learners
-            return TransferRefusal.LEARNER if is_learner else TransferRefusal.UNKNOWN_NODE
+            return TransferRefusal.LEARNER if to in state.membership.members else TransferRefusal.UNKNOWN_NODE
         if self._transfer_to not in (None, to):
             return TransferRefusal.RUNNING
         progress = self.progress[to]

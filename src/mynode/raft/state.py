@@ -70,6 +70,7 @@ class NodeState:
         self.membership: Membership = membership
         self.peers: tuple[NodeId, ...] = tuple(each for each in membership.members if each != self.node_id)
         self.is_voter: bool = self.node_id in membership.voters
+        self.is_replica: bool = self.node_id in membership.replicas
         self.quorum: int = membership.quorum
         self.is_struck: bool = self.node_id in membership.removed
         self._find_unrecorded()

@@ -82,7 +82,8 @@ class GrpcSessionStream:
                 frame = self._call.decode(data)
                 batch = frame.batch
                 if frame.members:
-                    received.append(KnownMembers(frame.members_index, tuple(frame.members)))
+                    voters, replicas = tuple(frame.members), tuple(frame.replicas)
+                    received.append(KnownMembers(frame.members_index, voters, replicas, frame.leader))
             if batch:
                 received += decode_replies(batch)
         return received

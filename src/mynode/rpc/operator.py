@@ -78,8 +78,10 @@ async def ask_change(
     number = change.node_id
     ask_proven = partial(ask, address, timeout_s=CHANGE_TIMEOUT_S, token=token, access=access)
     match change.kind:
-        case ChangeKind.ADD_LEARNER:
-            response = await ask_proven(ADD_MEMBER, AddMemberRequest(node_id=number, address=change.address))
+        case ChangeKind.ADD_LEARNER | ChangeKind.ADD_REPLICA:
+            is_replica = change.kind is ChangeKind.ADD_REPLICA
+            request = AddMemberRequest(node_id=number, address=change.address, is_replica=is_replica)
+            response = await ask_proven(ADD_MEMBER, request)
         case ChangeKind.PROMOTE:
             response = await ask_proven(PROMOTE_MEMBER, PromoteMemberRequest(node_id=number))
         case ChangeKind.MOVE:

@@ -157,7 +157,8 @@ class ClusterService:
         address = str(Address.parse(request.address))
         if not 1 <= request.node_id <= MAX_NODE_ID:
             raise ConfigError(f"a node's id must be 1 to {MAX_NODE_ID}, not {request.node_id}")
-        await self._change(stream, MembershipChange(ChangeKind.ADD_LEARNER, request.node_id, address))
+        kind = ChangeKind.ADD_REPLICA if request.is_replica else ChangeKind.ADD_LEARNER
+        await self._change(stream, MembershipChange(kind, request.node_id, address))
 
     async def _promote_member(
         self, stream: Stream[v1.PromoteMemberRequest, ProtoMessage], request: v1.PromoteMemberRequest

@@ -91,7 +91,12 @@ class SessionCall:
             replies = await self._connection.replies()
             members = self._connection.take_members()
             if members is not None:
-                frame = SessionFrame(members=list(members.addresses), members_index=members.index)
+                frame = SessionFrame(
+                    members=list(members.addresses),
+                    members_index=members.index,
+                    replicas=list(members.replicas),
+                    leader=members.leader,
+                )
                 await in_asyncio(self._stream.send_message(frame))
             elif not replies:
                 return

@@ -20,6 +20,7 @@ _ROLES: Final = {
     Role.CANDIDATE: v1.Role.CANDIDATE,
     Role.LEADER: v1.Role.LEADER,
     Role.LEARNER: v1.Role.LEARNER,
+    Role.REPLICA: v1.Role.REPLICA,
 }
 _ROLES_BACK: Final = {message: role for role, message in _ROLES.items()}
 

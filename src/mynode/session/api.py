@@ -224,10 +224,17 @@ class ErrorInfo(Frozen):
 
 
 class KnownMembers(Frozen):
-    """The addresses of the voters for clients, `host:port`, in the configuration at `index` of the raft log."""
+    """The nodes that serve clients, as `host:port`, in the configuration at `index` of the raft log.
+
+    Attributes:
+        addresses: the voters.
+        leader: the voter that leads, as far as the sender knows; empty if it knows none.
+    """
 
     index: LogIndex
     addresses: tuple[str, ...]
+    replicas: tuple[str, ...] = ()
+    leader: str = ""
 
 
 class TransactionStatus(IntEnum):

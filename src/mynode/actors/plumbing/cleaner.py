@@ -17,7 +17,7 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.shared.pace import Pacer
 from mynode.actors.shared.space import DiskSpace
 from mynode.base.errors import NodeBusyError, ReserveError
-from mynode.base.ids import Version
+from mynode.base.ids import NodeId, Version
 from mynode.base.limits import COLLECT_STEP_LEAVES, COUNTED_RETENTION_S
 from mynode.machine.commands import CollectCommand, Command
 from mynode.machine.outcomes import Committed
@@ -113,7 +113,7 @@ class Cleaner:
         return outcome.version
 
     async def vacuum(self, request: Vacuum) -> None:
-        """Collect all garbage now, then wait until every node that answers has compacted its files. Any node can."""
+        """Collect all garbage now, then wait until every voter that answers has compacted its files. Any node can."""
         version = (await self.fold(await self._access.open_fresh_view(), is_urgent=True)).version
         expired = self.expired(is_idle=False)
         if request.ends_history and not retention_of(self._access.newest_view.tree).age_s:
@@ -125,12 +125,16 @@ class Cleaner:
         version = await self.propose(CollectCommand(Collection(0)))  # It tells this VACUUM from earlier ones.
         deadline = trio.current_time() + _CATCH_UP_S
         while True:
-            answers = (await self._client.ask_all(Compact(version))).values()
+            found = await self._client.ask_all(Compact(version))
+            answers = [answer for node, answer in found.items() if not self._runs_on_replica(node, answer)]
             if all(answer == Compaction(is_running=False, is_done=True) for answer in answers):
                 return
             if Compaction(is_running=True, is_done=False) not in answers and trio.current_time() >= deadline:
                 return
             await trio.sleep(_ASK_AGAIN_S)
+
+    def _runs_on_replica(self, node: NodeId, answer: object) -> bool:
+        return self._client.is_replica(node) and isinstance(answer, Compaction) and answer.is_running
 
     async def _oldest_once_applied(self, version: Version) -> Iterable[object]:
         """Once a node has applied the version, none of its transactions can begin before it any more."""

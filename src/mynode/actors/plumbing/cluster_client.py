@@ -97,12 +97,25 @@ class ClusterClient:
         """See `peers_for`."""
         return peers_for(pid, self._node_id, self._raft.membership)
 
+    def is_replica(self, node: NodeId) -> bool:
+        """Whether this is another node, and a replica."""
+        return node != self._node_id and node in self._raft.membership.replicas
+
     async def ask_all(self, request: FindOldest | Compact) -> dict[NodeId, Result]:
-        """The answers of this node and of all others; `NotHere` for those that are silent."""
+        """The answers of this node and of all others; `NotHere` for those that are silent.
+
+        A silent replica is left out. It is asked again each time, but nobody waits for it until it has answered.
+        """
         answers: dict[NodeId, Result] = {}
 
         async def ask(node: NodeId) -> None:
-            answers[node] = await self.ask(node, request)
+            is_replica = self.is_replica(node)
+            is_awaited = not is_replica or node not in self._silent.value
+            answer = await self.ask(node, request, ANSWER_PATIENCE_S if is_awaited else 0)
+            if not is_replica or not isinstance(answer, NotHere):
+                answers[node] = answer
+            elif is_awaited:
+                self._requests.offer(FoundSilent(frozenset({node})))
 
         async with trio.open_nursery() as nursery:
             for node in (self._node_id, *self.peers_for(None)):

@@ -131,6 +131,7 @@ class PeerStatus(Frozen):
     """How the leader sends to it (`probe`, `replicate`, `snapshot`), or empty."""
     last_heard_ms: int | None
     """Time since its last message. A follower knows this only for the leader; otherwise None."""
+    is_replica: bool = False
 
 
 class MemberStatus(Frozen):
@@ -140,10 +141,11 @@ class MemberStatus(Frozen):
     address: str
     """`host:port`"""
     is_voter: bool
-    """False for a learner, which receives the log but does not count in majorities."""
+    """False for a learner or a replica, which receives the log but does not count in majorities."""
     is_leader: bool
     lag_entries: int | None
     """How many entries of the leader's log it has not acknowledged; None unless the leader answers."""
+    is_replica: bool = False
 
 
 class Members(Frozen):

@@ -88,7 +88,8 @@ class Entrance:
         """
         if self._is_closed:
             raise ShuttingDownError.of_node()
-        if self._node_id not in self._raft.membership.voters:
+        membership = self._raft.membership
+        if self._node_id not in membership.voters and self._node_id not in membership.replicas:
             raise NoQuorumError("this node has not joined the cluster yet", hint="Use another node.")
         connection = FrontConnection(self._submit, self._closed, user)
         if user != SUPERUSER:

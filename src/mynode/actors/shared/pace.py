@@ -1,4 +1,4 @@
-"""Holds bulk work back, so that the other nodes keep up with applying it.
+"""Holds bulk work back, so that the other nodes keep up with applying it. Replicas may fall behind.
 
 A near node is asked before each entry. For a distant one that would cost a round trip each, although it may apply them
 fast enough. So each time that it has kept up, it is left alone for twice as many entries; each time that it has not,
@@ -48,7 +48,8 @@ class Pacer:
             is_urgent: whether a client waits for the work; see `StateAccess.hurry`.
         """
         wanted, self._paced = self._paced, self._newest.value.version
-        peers = [peer for peer in self._client.peers_for(None) if self._paces[peer].must_ask(trio.current_time())]
+        others = [peer for peer in self._client.peers_for(None) if not self._client.is_replica(peer)]
+        peers = [peer for peer in others if self._paces[peer].must_ask(trio.current_time())]
         await self._until_applied(peers, wanted, is_urgent=is_urgent)
 
     async def spread(self, version: Version) -> None:

@@ -71,13 +71,17 @@ class PeerReleases:
     def older_members(self, subjects: Collection[str] = ()) -> list[NodeId]:
         """The members that may run an older release, or have other versions of these subjects of `values.rules`.
 
-        A silent member counts only if it has ever run; without subjects, only if the data is of an older release.
+        A silent member counts only if it has ever run; without subjects, only if the data is of an older release. A
+        replica's release never counts: once it is too old, it is refused. Its rules do, because it reads the indexes.
         """
         membership, assumed = self._raft.membership, cluster_version(self._newest.value)
         return [
             member
             for member in membership.members
-            if self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
+            if (
+                self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
+                and member not in membership.replicas
+            )
             or not self._other_rules.get(
                 member, frozenset(subjects if member in membership.incarnations else ())
             ).isdisjoint(subjects)

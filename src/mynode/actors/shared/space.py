@@ -252,6 +252,13 @@ class DiskSpace:
                 rooms[peer] = replace(room, now=room.now - 2 * max(0, self.engine.dirtied_bytes - dirtied_bytes))
         return rooms
 
+    def _voters_rooms(self, own: Room) -> dict[NodeId, Room]:
+        """The rooms that decide what is proposed. A replica's own room counts only while no voter answers."""
+        rooms = self._peer_rooms()
+        return (
+            rooms if rooms and self._node_id in self._published.membership.replicas else {self._node_id: own, **rooms}
+        )
+
     def _quorum(self) -> int:
         return len(self._published.membership.voters) // 2 + 1
 
@@ -265,10 +272,17 @@ class DiskSpace:
         return sorted(roomy, key=lambda peer: rooms[peer].soon) if len(roomy) >= self._quorum() else []
 
     def unwaited_peers(self) -> set[NodeId]:
-        """The followers for which the leader keeps no entries. If it uses up its own reserve, these are all."""
+        """The followers for which the leader keeps no entries. If it uses up its own reserve, these are all.
+
+        A replica is among them once the log is longer than the snapshot that it could get instead.
+        """
+        membership = self._published.membership
         if self._room.now < self._room.reserve // 4:
-            return set(self._published.membership.members)
-        return {peer for peer, (room, _, _) in self._reports.items() if room.is_left_behind}
+            return set(membership.members)
+        unwaited = {peer for peer, (room, _, _) in self._reports.items() if room.is_left_behind}
+        if membership.replicas and self._log_bytes() > min(self._log_allowance, self.engine.file_bytes()):
+            unwaited.update(membership.replicas)
+        return unwaited
 
     def _hand_over(self) -> None:
         is_short = not self._room.may_lead and self._published.leader_id == self._node_id
@@ -284,23 +298,24 @@ class DiskSpace:
 
     def admit(self, demand: Demand) -> int | None:
         """What the command will take, or None if it must wait. Raises `ReserveError`."""
-        by_node = {self._node_id: self.measure(), **self._peer_rooms()}
+        by_node = self._voters_rooms(self.measure())
         rooms, size_bytes = by_node.values(), demand.size_bytes
         if demand.purpose is Purpose.CLEANING:  # The room that was set aside for folding is now at its disposal.
             size_bytes -= self._unfolded_bytes
-        voters, quorum = len(self._published.membership.voters), self._quorum()
+        membership, quorum = self._published.membership, self._quorum()
+        proposers = len(membership.voters) + len(membership.replicas)
 
         def decide(size_bytes: int) -> Verdict:
-            """Every voter may have as much on its way as this one."""
-            return verdict(rooms, quorum, demand.purpose, size_bytes, self.proposed_bytes * voters)
+            """Every node with clients may have as much on its way as this one."""
+            return verdict(rooms, quorum, demand.purpose, size_bytes, self.proposed_bytes * proposers)
 
         found = decide(size_bytes)
         most_bytes = size_bytes + MOST_COPIED_BYTES * len(demand.copying)
-        if found is not Verdict.REFUSE and demand.copying and decide(voters * most_bytes) is not Verdict.GO:
+        if found is not Verdict.REFUSE and demand.copying and decide(proposers * most_bytes) is not Verdict.GO:
             size_bytes += copied_bytes(self._newest.value.tree, demand.copying)
-            # If all voters proposed such a command at the same moment, the reserve would not cover them.
-            is_large = voters * size_bytes > min(room.reserve or AMPLE.now for room in rooms) // 2
-            if decide(voters * size_bytes if is_large else size_bytes) is Verdict.REFUSE:
+            # If all nodes proposed such a command at the same moment, the reserve would not cover them.
+            is_large = proposers * size_bytes > min(room.reserve or AMPLE.now for room in rooms) // 2
+            if decide(proposers * size_bytes if is_large else size_bytes) is Verdict.REFUSE:
                 raise self.refusal(demand, ScatteredWritesError)
             found = decide(size_bytes)
         if found is Verdict.REFUSE:
@@ -330,7 +345,7 @@ class DiskSpace:
             return None
         short = [
             room.step_bytes
-            for room in (self._room, *self._peer_rooms().values())
+            for room in self._voters_rooms(self._room).values()
             if room.now < room.reserve + _USUAL_STEP_BYTES and not room.is_left_behind
         ]
         return max(1, min(short) // (2 * MOST_COPIED_BYTES)) if short else None
@@ -342,7 +357,7 @@ class DiskSpace:
 
     def is_full(self) -> bool:
         """Whether the cluster refuses to grow."""
-        rooms = [self._room, *self._peer_rooms().values()]
+        rooms = self._voters_rooms(self._room).values()
         return verdict(rooms, self._quorum(), Purpose.GROWTH, 0) is Verdict.REFUSE
 
     # --- what this node stores ----------------------------------------------------------------------------------------

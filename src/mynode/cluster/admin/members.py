@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import sys
+from contextlib import suppress
 from dataclasses import asdict
 from functools import partial
 from pathlib import Path
@@ -52,16 +53,18 @@ def members_json(members: Members) -> str:
 
 
 def _row(member: MemberStatus) -> list[str]:
-    role = "leader" if member.is_leader else "voter" if member.is_voter else "learner"
+    role = (
+        "leader" if member.is_leader else "voter" if member.is_voter else "replica" if member.is_replica else "learner"
+    )
     return [str(member.node_id), member.address, role, "" if member.lag_entries is None else str(member.lag_entries)]
 
 
-def add_member(target: str, node: str, token_file: Path, *, timeout_s: float) -> int:
-    """Add a node, given as `6=host:port`, and wait until it is a voter. Returns the exit code."""
+def add_member(target: str, node: str, token_file: Path, *, timeout_s: float, as_replica: bool = False) -> int:
+    """Add a node, given as `6=host:port`, and wait until it is a voter or a replica. Returns the exit code."""
     number, where = _node_at(node)
     cluster = parse_target(target)
-    trio.run(_add, cluster, token_for(cluster, token_file), number, where, timeout_s)
-    sys.stdout.write(f"node {number} is a voter\n")
+    trio.run(_add, cluster, token_for(cluster, token_file), number, where, timeout_s, as_replica)
+    sys.stdout.write(f"node {number} is a {'replica' if as_replica else 'voter'}\n")
     return EXIT_DONE
 
 
@@ -97,36 +100,57 @@ async def _list(cluster: Target) -> Members:
         return await ask_leader(cluster, partial(ask_members, access=cluster.access))
 
 
-async def _add(cluster: Target, token: ClusterToken | None, node_id: NodeId, where: Address, timeout_s: float) -> None:
+async def _add(
+    cluster: Target, token: ClusterToken | None, node_id: NodeId, where: Address, timeout_s: float, as_replica: bool
+) -> None:
     async with open_bridge():
         members = await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access))
         await _check_node(
             NodeIdentity(members.cluster_id, node_id), where, token, cluster.access, "with the setting `join`"
         )
         member = _member(members, node_id)
-        if member is not None and (member.is_voter or member.address != str(where)):
+        if member is not None and (member.is_voter or member.address != str(where) or as_replica > member.is_replica):
             raise OperationRefusedError(f"node {node_id} is a member already, at {member.address}")
         with trio.move_on_after(timeout_s):
             if member is None:
-                await _change(cluster, token, MembershipChange(ChangeKind.ADD_LEARNER, node_id, str(where)))
+                kind = ChangeKind.ADD_REPLICA if as_replica else ChangeKind.ADD_LEARNER
+                await change_members(cluster, token, MembershipChange(kind, node_id, str(where)))
                 _say(f"node {node_id} was added and is catching up")
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(_show_progress, cluster, node_id)
-                await _change(cluster, token, MembershipChange(ChangeKind.PROMOTE, node_id))
+                if as_replica:
+                    await wait_for_replica(cluster, token, node_id)
+                else:
+                    await change_members(cluster, token, MembershipChange(ChangeKind.PROMOTE, node_id))
                 nursery.cancel_scope.cancel()
             return
+        role = "replica" if as_replica or (member is not None and member.is_replica) else "learner"
         raise OperationRefusedError(
-            f"node {node_id} did not catch up within {timeout_s:g} s and remains a learner",
+            f"node {node_id} did not catch up within {timeout_s:g} s and remains a {role}",
             hint="Run the same command again; it continues where it stopped. If the node's log says "
             "`peer unreachable`, correct that peer's address with `mynode members move`.",
         )
+
+
+async def wait_for_replica(cluster: Target, token: ClusterToken | None, node_id: NodeId) -> None:
+    """Wait until the replica has applied what is committed now, which includes its own admission."""
+    ask = partial(ask_status, token=token, access=cluster.access)
+    wanted = (await ask_leader(cluster, ask)).commit_index
+    while True:
+        member = _member(await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access)), node_id)
+        if member is None:
+            raise OperationRefusedError(f"node {node_id} was removed")
+        with suppress(ConnectionFailedError):  # It may restart meanwhile.
+            if (await ask(Address.parse(member.address))).applied_index >= wanted:
+                return
+        await trio.sleep(_POLL_INTERVAL_S)
 
 
 async def _move(cluster: Target, token: ClusterToken | None, node_id: NodeId, where: Address) -> None:
     async with open_bridge():
         members = await ask_leader(cluster, partial(ask_members, token=token, access=cluster.access))
         await _check_node(NodeIdentity(members.cluster_id, node_id), where, token, cluster.access, "at its new address")
-        await _change(cluster, token, MembershipChange(ChangeKind.MOVE, node_id, str(where)))
+        await change_members(cluster, token, MembershipChange(ChangeKind.MOVE, node_id, str(where)))
 
 
 async def _check_node(new: NodeIdentity, where: Address, token: ClusterToken | None, access: Access, how: str) -> None:
@@ -155,10 +179,10 @@ async def _check_node(new: NodeIdentity, where: Address, token: ClusterToken | N
 
 async def _remove(cluster: Target, token: ClusterToken | None, node_id: NodeId) -> None:
     async with open_bridge():
-        await _change(cluster, token, MembershipChange(ChangeKind.REMOVE, node_id))
+        await change_members(cluster, token, MembershipChange(ChangeKind.REMOVE, node_id))
 
 
-async def _change(cluster: Target, token: ClusterToken | None, change: MembershipChange) -> None:
+async def change_members(cluster: Target, token: ClusterToken | None, change: MembershipChange) -> None:
     """Ask the leader until the change is done. If an answer was lost, the list of members shows the result."""
     while True:
         try:
@@ -179,6 +203,8 @@ def _is_done(members: Members, change: MembershipChange) -> bool:
     match change.kind:
         case ChangeKind.ADD_LEARNER | ChangeKind.MOVE:
             return member is not None and member.address == change.address
+        case ChangeKind.ADD_REPLICA:
+            return member is not None and member.is_replica and member.address == change.address
         case ChangeKind.PROMOTE:
             return member is not None and member.is_voter
         case ChangeKind.REMOVE:

@@ -85,7 +85,7 @@ def _ask(address: Address, access: Access) -> Report:
 
 
 def has_quorum(reports: Iterable[Report]) -> bool:
-    """Whether a majority of the cluster's nodes follows the same leader in the same term."""
+    """Whether a majority of the cluster's nodes, without replicas, follows the same leader in the same term."""
     statuses = [report for report in reports if "node_id" in report]
     for leader in statuses:
         if leader["role"] == "leader":
@@ -94,7 +94,8 @@ def has_quorum(reports: Iterable[Report]) -> bool:
                 for status in statuses
                 if (status["leader_id"], status["term"]) == (leader["node_id"], leader["term"])
             }
-            if 2 * len(followers) > 1 + len(leader["peers"]):
+            replicas = {peer["node_id"] for peer in leader["peers"] if peer.get("is_replica")}
+            if 2 * len(followers - replicas) > 1 + len(leader["peers"]) - len(replicas):
                 return True
     return False
 

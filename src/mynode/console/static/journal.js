@@ -37,7 +37,7 @@ function facts(nodes, leader, faults) {
     if (getsSnapshot) found.push([`${node} is too far behind for the log, so it gets a copy of all tables.`, "snapshot"]);
     if (status?.disk_full) found.push([`${node} has a full disk, so it cannot store new entries.`]);
   }
-  const voters = nodes.filter(({ status }) => status?.role !== "learner");
+  const voters = nodes.filter(({ status }) => !["learner", "replica"].includes(status?.role));
   const majority = Math.floor(voters.length / 2) + 1;
   if (leader) {
     found.push([`Node ${leader.number} leads term ${leader.status.term}: a majority voted for it.`, "election"]);

@@ -87,7 +87,7 @@ function summarize(words) {
 
 // The node that a majority follows. A leader that is cut off may not know yet that it has been replaced.
 function leaderOf(all) {
-  const voters = all.filter(({ status }) => status?.role !== "learner");
+  const voters = all.filter(({ status }) => !["learner", "replica"].includes(status?.role));
   const working = voters.filter(({ isDown }) => !isDown);
   const followers = (of) => working.filter(({ status }) => status.leader_id === of).length;
   return working.find(({ number: of, status }) => status.role === "leader" && 2 * followers(of) > voters.length);

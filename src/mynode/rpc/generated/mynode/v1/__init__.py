@@ -59,6 +59,8 @@ class Role(betterproto2.Enum):
 
     LEARNER = 5
 
+    REPLICA = 6
+
     @classmethod
     def betterproto_value_to_renamed_proto_names(cls) -> dict[int, str]:
         return {
@@ -68,6 +70,7 @@ class Role(betterproto2.Enum):
             3: "ROLE_CANDIDATE",
             4: "ROLE_LEADER",
             5: "ROLE_LEARNER",
+            6: "ROLE_REPLICA",
         }
 
     @classmethod
@@ -79,6 +82,7 @@ class Role(betterproto2.Enum):
             "ROLE_CANDIDATE": 3,
             "ROLE_LEADER": 4,
             "ROLE_LEARNER": 5,
+            "ROLE_REPLICA": 6,
         }
 
 
@@ -92,6 +96,11 @@ class AddMemberRequest(betterproto2.Message):
     address: "str" = betterproto2.field(2, betterproto2.TYPE_STRING)
     """
     host:port
+    """
+
+    is_replica: "bool" = betterproto2.field(3, betterproto2.TYPE_BOOL)
+    """
+    A replica serves clients, and nobody waits for it.
     """
 
 
@@ -309,6 +318,8 @@ class Member(betterproto2.Message):
     How many entries of the leader's log it has not acknowledged; absent unless the leader answers.
     """
 
+    is_replica: "bool" = betterproto2.field(6, betterproto2.TYPE_BOOL)
+
 
 default_message_pool.register_message("mynode.v1", "Member", Member)
 
@@ -417,6 +428,8 @@ class PeerStatus(betterproto2.Message):
     Milliseconds since its last message. A follower knows this only for the leader; otherwise it is absent.
     """
 
+    is_replica: "bool" = betterproto2.field(7, betterproto2.TYPE_BOOL)
+
 
 default_message_pool.register_message("mynode.v1", "PeerStatus", PeerStatus)
 
@@ -469,11 +482,15 @@ class SessionFrame(betterproto2.Message):
 
     members: "list[str]" = betterproto2.field(2, betterproto2.TYPE_STRING, repeated=True)
     """
-    From the node, in the first frame and whenever the voters change: their addresses (host:port), and the raft index
-    of the configuration.
+    From the node, in the first frame and whenever the members or the leader change: the voters' addresses (host:port),
+    the raft index of the configuration, the replicas' addresses, and the leader's, if it is known.
     """
 
     members_index: "int" = betterproto2.field(3, betterproto2.TYPE_UINT64)
+
+    replicas: "list[str]" = betterproto2.field(4, betterproto2.TYPE_STRING, repeated=True)
+
+    leader: "str" = betterproto2.field(5, betterproto2.TYPE_STRING)
 
 
 default_message_pool.register_message("mynode.v1", "SessionFrame", SessionFrame)
