@@ -44,7 +44,8 @@ SUBJECTS = {
         "select_distinct select_distinct_on select_having select_implicit select_into subselect tsrf union window with"
     ),
     "changes": "delete insert insert_conflict merge returning sequence temp transactions truncate update",
-    "constraints": "alter_table constraints create_table create_table_like create_view foreign_key generated identity",
+    "constraints": "alter_table constraints create_table create_table_like create_view foreign_key "
+    "generated_stored generated_virtual identity",
     "functions": "create_aggregate create_function_sql create_procedure plpgsql polymorphism",
     "triggers": "triggers",
 }

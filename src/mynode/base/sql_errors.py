@@ -372,6 +372,12 @@ class InvalidNameError(SqlError):
     sqlstate = "42602"
 
 
+class NameTooLongError(SqlError):
+    """A label of an `ltree` is too long."""
+
+    sqlstate = "42622"
+
+
 class DuplicateSchemaError(SqlError):
     sqlstate = "42P06"
 

@@ -38,7 +38,7 @@ from mynode.values.intervals import interval_of
 from mynode.values.padding import result_padding
 from mynode.values.ranges import Multirange, Range
 from mynode.values.text import format_text
-from mynode.values.types import CITEXT, JSON, JSONB, Value
+from mynode.values.types import CITEXT, JSON, JSONB, LTREE, PG_LSN, Value
 
 
 @singledispatch
@@ -135,9 +135,12 @@ def _(parameter: datetime) -> Value:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
+_AS_TEXTS: Final = frozenset(each.name for each in (JSON, JSONB, CITEXT, PG_LSN, LTREE))
+
+
 def result_change(type_name: str) -> Callable[[Any], Any] | None:
     """What a program gets for the values of a column: arrays as lists, JSON as text, a CHAR(n) with its spaces."""
-    if type_name.endswith("[]") or "range" in type_name or type_name in (JSON.name, JSONB.name, CITEXT.name):
+    if type_name.endswith("[]") or "range" in type_name or type_name in _AS_TEXTS:
         return _changed
     return result_padding(type_name)
 

@@ -49,7 +49,7 @@ from mynode.relation.schema import (
     View,
     ViewColumn,
 )
-from mynode.values.types import EXTENSION_TYPES, SqlType, extension_of
+from mynode.values.types import TYPES_OF_EXTENSIONS, SqlType, extension_of
 
 type Need = Use | str
 """A text is a key in `Catalog.records`. Routines refer to their schemas and to row types in this way."""
@@ -150,8 +150,9 @@ def changes_between(before: Catalog, after: Catalog) -> Changes:
         found = provided_by(catalog.records_unlike(other))
         for added in catalog.additions.all():
             found |= {Use(added.id): None, Use(added.id, FOUND): None}
-        for type_ in filter(None, (EXTENSION_TYPES.get(each.name) for each in catalog.additions.extensions)):
-            found |= {Use(type_.oid): None, Use(type_.array_oid): None}
+        for extension in catalog.additions.extensions:
+            for type_ in TYPES_OF_EXTENSIONS.get(extension.name, ()):
+                found |= {Use(type_.oid): None, Use(type_.array_oid): None}
         return found
 
     old, new = provided(before, after), provided(after, before)

@@ -23,6 +23,7 @@
 | BOOLEAN ↔ integers                               | explicitly      | false is 0, true is 1; every other number true |
 | texts → any                                      | explicitly      | the text form is read                  |
 | CIDR → INET; INET → CIDR                         | implicitly; on assignment | the same; the network        |
+| MACADDR ↔ MACADDR8; XID8 → BIGINT                | implicitly      | with FF:FE in the middle; the same     |
 | BIT → INTEGER, BIGINT                            | explicitly      | two's complement                       |
 | JSON ↔ JSONB                                     | on assignment   | the canonical text; the same           |
 | JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value        |
@@ -59,7 +60,7 @@ from mynode.values.datetimes import (
     without_zone,
 )
 from mynode.values.documents import Json, Jsonb
-from mynode.values.inet import Inet
+from mynode.values.inet import Inet, narrowed_macaddr, widened_macaddr
 from mynode.values.intervals import interval_of
 from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
@@ -94,6 +95,8 @@ from mynode.values.types import (
     INTERVAL,
     JSON,
     JSONB,
+    MACADDR,
+    MACADDR8,
     MAX_BIGINT,
     MAX_INTEGER,
     MAX_OID,
@@ -122,6 +125,7 @@ from mynode.values.types import (
     VARCHAR,
     VECTORS,
     VOID,
+    XID8,
     Category,
     Collating,
     SqlType,
@@ -315,6 +319,9 @@ _CASTS: Final = (
     *_with_integers(),
     *_of_object_ids(),
     *_of_documents(),
+    Cast(XID8, BIGINT, CastLevel.IMPLICIT, _same),  # Stored definitions have `pg_current_xact_id()` as a BIGINT.
+    Cast(MACADDR, MACADDR8, CastLevel.IMPLICIT, widened_macaddr),
+    Cast(MACADDR8, MACADDR, CastLevel.IMPLICIT, narrowed_macaddr),
     Cast(CIDR, INET, CastLevel.IMPLICIT, _same),
     Cast(INET, CIDR, CastLevel.ASSIGNMENT, Inet.as_network),
     Cast(BIT, VARBIT, CastLevel.IMPLICIT, _same),

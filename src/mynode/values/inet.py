@@ -8,12 +8,16 @@ from ipaddress import IPv4Address, ip_address
 from socket import inet_ntoa
 from typing import Final
 
+from mynode.base.sql_errors import NumericOutOfRangeError
+
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv6 address that stands for an IPv4 address."""
 _SHORT_FORM: Final = re.compile(r"[0-9]{1,3}(?:\.[0-9]{1,3}){0,2}")
 _MAC_FORM: Final = re.compile(
     r"H{2}([:-])(?:H{2}\1){4}H{2}|H{4}([.-])H{4}\2H{4}|H{6}[:-]?H{6}".replace("H", "[0-9a-fA-F]")
 )
+_MAC8_FORM: Final = r"(?:[0-9a-f]{2})+(?:([-:.])(?:[0-9a-f]{2}\1?)*)?"
+_LONGEST_MAC8: Final = 1_024
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -99,3 +103,25 @@ def parse_cidr(text: str) -> Inet | None:
 def parse_macaddr(text: str) -> str | None:
     """The usual form of a MAC address, in lower case with colons; None if the text is invalid."""
     return bytes.fromhex(re.sub("[-:.]", "", text)).hex(":") if _MAC_FORM.fullmatch(text.strip()) else None
+
+
+def parse_macaddr8(text: str) -> str | None:
+    """Like `parse_macaddr`, for 8 bytes. An address of 6 bytes is widened."""
+    found = re.fullmatch(_MAC8_FORM, text.strip(), re.IGNORECASE) if len(text) < _LONGEST_MAC8 else None
+    address = bytes.fromhex(re.sub("[-:.]", "", found[0])) if found else b""
+    return {6: widened_macaddr(address.hex(":")), 8: address.hex(":")}.get(len(address))
+
+
+def widened_macaddr(address: str) -> str:
+    """The MACADDR8 for a MACADDR."""
+    return f"{address[:8]}:ff:fe{address[8:]}"
+
+
+def narrowed_macaddr(address: str) -> str:
+    """The inverse of `widened_macaddr`. Raises `NumericOutOfRangeError`."""
+    if address[8:14] != ":ff:fe":
+        raise NumericOutOfRangeError(
+            "macaddr8 data out of range to convert to macaddr",
+            hint="Only an address with FF and FE as its 4th and 5th bytes can be converted.",
+        )
+    return address[:8] + address[14:]

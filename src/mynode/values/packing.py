@@ -19,6 +19,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 31   | multirange  | a msgpack array with such an array for each range                           |
 | 20   | CITEXT      | its text in UTF-8                                                           |
 | 21   | collated    | the rules of its collation, a NUL, and its text in UTF-8                    |
+| 22   | pg_lsn, ltree | `L` or `T`, and its text in UTF-8                                         |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -83,6 +84,7 @@ from mynode.values.portions import portions
 from mynode.values.range_forms import between, brackets_of
 from mynode.values.ranges import EMPTY, Multirange, Range, united
 from mynode.values.records import Record
+from mynode.values.sorted_texts import SortedText, pack_sorted, unpack_sorted
 from mynode.values.text import format_text
 from mynode.values.types import ObjectId, Value
 lazy from mynode.values.extended import api as extended_types
@@ -102,6 +104,7 @@ RANGE_CODE: Final = 30
 MULTIRANGE_CODE: Final = 31
 CITEXT_CODE: Final = 20
 COLLATED_CODE: Final = 21
+SORTED_TEXT_CODE: Final = 22
 
 EXTENSION_TYPES: Final = frozenset(
     (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, InfiniteDate, InfiniteTimestamp)
@@ -170,6 +173,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
         case Multirange():
             return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
+        case SortedText():
+            return msgpack.ExtType(SORTED_TEXT_CODE, pack_sorted(value))
         case Collated():
             return msgpack.ExtType(COLLATED_CODE, f"{value.folding.rules}\0{value.text}".encode())
         case Citext():
@@ -297,6 +302,8 @@ def unpack_value(code: int, data: bytes) -> Value:
         return _unpack_ranges(code, data)
     if code == CITEXT_CODE and b"\0" not in data:
         return Citext.of(data.decode())
+    if code == SORTED_TEXT_CODE:
+        return unpack_sorted(data)
     if code == COLLATED_CODE:
         rules, text = data.decode().split("\0")
         return extended_types.collator(rules)(text)

@@ -178,7 +178,9 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
         if target.element is None and target.base.collation is not None:
             return extended_types.collator(target.base.collation.rules)(text)
         if target.element is None and is_extended_type(target):
-            return extended_types.PARSERS[target](text)
+            if (extended := extended_types.PARSERS[target](text)) is None:
+                raise _bad_text(text, target)
+            return extended
         if target is RECORD:
             raise FeatureNotSupportedError("input of anonymous composite types is not implemented")
         if target.fields:

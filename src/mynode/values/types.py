@@ -32,6 +32,9 @@
 | JSONPATH    | str, in canonical form    | jsonpath                             |                                     |
 | TSVECTOR …  | str, see `late`           | tsvector, tsquery, hstore            |                                     |
 | REGCONFIG … | str, an object's name     | regconfig, regdictionary             |                                     |
+| PG_LSN, LTREE | SortedText              | pg_lsn, ltree                        |                                     |
+| XID8        | int, 63 bits, no sign     | xid8                                 |                                     |
+| MACADDR8 …  | str, in canonical form    | macaddr8, pg_snapshot, lquery …      |                                     |
 | CITEXT      | Citext                    | citext                               |                                     |
 | REFCURSOR   | str, a cursor's name      | refcursor                            |                                     |
 | CHAR_BYTE   | str of one character      | "char"                               | only in double quotes               |
@@ -358,6 +361,14 @@ REGCONFIG: Final = SqlType("regconfig", 3734, 3735, 4)
 REGDICTIONARY: Final = SqlType("regdictionary", 3769, 3770, 4)
 CITEXT: Final = SqlType("citext", 16_300, 16_301)
 HSTORE: Final = SqlType("hstore", 16_302, 16_303)
+LTREE: Final = SqlType("ltree", 16_340, 16_341)
+LQUERY: Final = SqlType("lquery", 16_342, 16_343)
+LTXTQUERY: Final = SqlType("ltxtquery", 16_344, 16_345)
+MACADDR8: Final = SqlType("macaddr8", 774, 775, 8)
+PG_LSN: Final = SqlType("pg_lsn", 3220, 3221, 8)
+XID8: Final = SqlType("xid8", 5069, 271, 8)
+PG_SNAPSHOT: Final = SqlType("pg_snapshot", 5038, 5039)
+TXID_SNAPSHOT: Final = SqlType("txid_snapshot", 2970, 2949)
 INT2VECTOR: Final = SqlType("int2vector", 22, 0, -1, Category.ARRAY, element=SMALLINT)
 OIDVECTOR: Final = SqlType("oidvector", 30, 0, -1, Category.ARRAY, element=OID)
 UNKNOWN: Final = SqlType("unknown", 705, 0, -2, Category.UNKNOWN)
@@ -400,12 +411,21 @@ STORED_TYPES: Final = (*FIRST_STORED_TYPES, CIDR, MACADDR, BIT, VARBIT, TID, REF
 """The types that columns can have, without modifiers; they can have arrays of these, too."""
 SEARCH_NAMES: Final = (REGCONFIG, REGDICTIONARY)
 """The types whose values are names of text search objects."""
-EXTENSION_TYPES: Final = {type_.name: type_ for type_ in (CITEXT, HSTORE)}
-"""The types of the extensions with the same names. Their oids are fixed, but clients look them up."""
-EXTENDED_TYPES: Final = (TSVECTOR, TSQUERY, *SEARCH_NAMES, *EXTENSION_TYPES.values())
+TYPES_OF_EXTENSIONS: Final[dict[str, tuple[SqlType, ...]]] = {
+    "citext": (CITEXT,),
+    "hstore": (HSTORE,),
+    "ltree": (LTREE, LQUERY, LTXTQUERY),
+}
+"""The types that each extension adds. Their oids are fixed, but clients look them up."""
+EXTENSION_TYPES: Final = {type_.name: type_ for types in TYPES_OF_EXTENSIONS.values() for type_ in types}
+_EXTENSION_OF: Final = {type_.oid: name for name, types in TYPES_OF_EXTENSIONS.items() for type_ in types}
+SNAPSHOTS: Final = (PG_SNAPSHOT, TXID_SNAPSHOT)
+_RARE_TYPES: Final = (TSVECTOR, TSQUERY, *SEARCH_NAMES, MACADDR8, PG_LSN, XID8, *SNAPSHOTS)
+EXTENDED_TYPES: Final = (*_RARE_TYPES, *EXTENSION_TYPES.values())
 """More types that columns can have. Their casts and functions are made on first use."""
 _EXTENDED_OIDS: Final = frozenset(oid for type_ in EXTENDED_TYPES for oid in (type_.oid, type_.array_oid))
-COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in (JSON, JSONPATH))
+_WITHOUT_ORDER: Final = frozenset((JSON, JSONPATH, LQUERY, LTXTQUERY, *SNAPSHOTS))
+COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in _WITHOUT_ORDER)
 """The types for which `is_comparable` is true."""
 
 
@@ -446,8 +466,7 @@ def is_extended_type(type_: SqlType) -> bool:
 
 def extension_of(type_: SqlType) -> str | None:
     """The extension to which a type or its elements belong, if any."""
-    single = type_.element or type_
-    return single.name if EXTENSION_TYPES.get(single.name) is single else None
+    return _EXTENSION_OF.get((type_.element or type_).oid)
 
 
 def is_stored(type_: SqlType) -> bool:
@@ -466,7 +485,7 @@ def is_comparable(type_: SqlType) -> bool:
     value = (type_.element or type_).base
     if value.oid == RECORD.oid:  # A view that compares whole rows must still work when their table gets a json column.
         return True
-    return value not in (JSON, JSONPATH) and all(is_comparable(entry) for _, entry in value.fields)
+    return value not in _WITHOUT_ORDER and all(is_comparable(entry) for _, entry in value.fields)
 
 
 def holds_the_same(left: SqlType, right: SqlType) -> bool:
@@ -518,7 +537,7 @@ _NAMES: Final = {
     JSON: ("JSON",),
     JSONB: ("JSONB",),
     JSONPATH: ("JSONPATH",),
-    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS, VOID, TSVECTOR, TSQUERY, *SEARCH_NAMES)},
+    **{type_: (type_.name.upper(),) for type_ in (*REGISTERED, *VECTORS, VOID, *_RARE_TYPES)},
 }
 _BY_NAME: Final = {name: sql_type for sql_type, names in _NAMES.items() for name in names}
 _BY_OID: Final = {sql_type.oid: sql_type for sql_type in (*STORED_TYPES, *REGISTERED, *VECTORS, UNKNOWN, VOID)}
@@ -526,7 +545,7 @@ _BY_OID[28] = OID  # `xid`, as which drivers send a row's `xmin`
 _VARCHAR: Final = frozenset(("VARCHAR", "CHARACTER VARYING", "CHAR VARYING"))
 _CHAR: Final = frozenset(("CHAR", "CHARACTER"))
 _TEXT_FORM: Final = re.compile(
-    r'(_?[A-Z0-9" ]+?)(?:\((\d+(?:,-?\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
+    r'([A-Z0-9_" ]+?)(?:\((\d+(?:,-?\d+)*)\))?( WITH(?:OUT)? TIME ZONE)?((?:\[\])*)', re.ASCII
 )
 
 
@@ -547,7 +566,7 @@ def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
         return _of_length(BPCHAR, "character", arguments or (1,))
     if name.startswith("INTERVAL") and (arguments or name != "INTERVAL"):
         return _interval(name.removeprefix("INTERVAL").strip(), arguments)
-    if name.startswith("_") and (element := type_named(name[1:].replace("_", ""), arguments)) is not None:
+    if name.startswith("_") and (element := type_named(name[1:].lstrip("_"), arguments)) is not None:
         return array_of(element)  # `_int4` is the name of `integer[]` in `pg_type`.
     if name == "BPCHAR" and arguments:
         return _of_length(BPCHAR, "character", arguments)

@@ -132,6 +132,7 @@ from mynode.values.types import (
     TEXT,
     UNKNOWN,
     VOID,
+    XID8,
     Category,
     ObjectId,
     SqlType,
@@ -639,7 +640,7 @@ class Binder:
             return operand  # It keeps the types of its entries.
         if isinstance(node.operand, ast.BytesLiteral) and target.category is Category.NUMBER:
             operand = as_bits(operand)
-        if target is OID and node.type.name == "xid" and operand.type is BIGINT:
+        if target is OID and node.type.name == "xid" and operand.type in (BIGINT, XID8):
             return Call(AS_XID, (operand,))
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:

@@ -414,7 +414,9 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
     """The error for the name of an unknown type."""
     if name in EXTENSION_TYPES:
         return UndefinedTypeError(
-            f'type "{name}" does not exist', position=position, hint=f"Run CREATE EXTENSION {name}."
+            f'type "{name}" does not exist',
+            position=position,
+            hint=f"Run CREATE EXTENSION {extension_of(EXTENSION_TYPES[name])}.",
         )
     near = difflib.get_close_matches(name.upper(), sorted(TYPE_NAMES), 1, cutoff=0.7)
     hint = other_databases.hint_for_type(name) or (f"Perhaps you meant {near[0]}." if near else None)
@@ -621,7 +623,8 @@ def extension_type(name: ast.TypeName) -> SqlType | None:
 
 
 def _extension_schema(type_name: str) -> str | None:
-    extension = current_additions().extension(type_name) if type_name in EXTENSION_TYPES else None
+    type_ = EXTENSION_TYPES.get(type_name)
+    extension = type_ and current_additions().extension(extension_of(type_) or "")
     return None if extension is None else extension.schema
 
 

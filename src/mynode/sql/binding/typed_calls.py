@@ -52,6 +52,7 @@ from mynode.values.types import (
     JSON,
     JSONB,
     JSONPATH,
+    LTREE,
     NAME,
     RECORD,
     SEARCH_NAMES,
@@ -326,7 +327,9 @@ class TypedCalls:
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
     """Whether `||` joins arrays, documents or the like, rather than texts."""
     known = set(types) - {UNKNOWN}
-    return any(type_.category is Category.ARRAY for type_ in types) or (len(known) == 1 and known <= _CONCATENATED)
+    return any(type_.category is Category.ARRAY or type_ is LTREE for type_ in types) or (
+        len(known) == 1 and known <= _CONCATENATED
+    )
 
 
 def _level(operand: Expression, wanted: SqlType) -> CastLevel:

@@ -20,7 +20,7 @@ INFORMATION_SCHEMA: Final = "information_schema"
 
 _STAND_INS: Final[Mapping[str, str]] = {
     **dict.fromkeys(("aclitem[]", "anyarray", "pg_statistic[]"), "text[]"),
-    **dict.fromkeys(("pg_lsn", "pg_ndistinct", "pg_dependencies", "pg_mcv_list"), "text"),
+    **dict.fromkeys(("pg_ndistinct", "pg_dependencies", "pg_mcv_list"), "text"),
     "pg_node_tree": "text",
     "sql_identifier": "name",
     **dict.fromkeys(("character_data", "yes_or_no"), "varchar"),

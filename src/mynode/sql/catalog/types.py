@@ -79,6 +79,14 @@ jsonb 3802 r i x jsonb_in 3806 jsonb_out 3804 jsonb_recv 3805 jsonb_send 3803
 jsonpath 4072 r i x jsonpath_in 4001 jsonpath_out 4003 jsonpath_recv 4002 jsonpath_send 4004
 regnamespace 4089 v i p regnamespacein 4084 regnamespaceout 4085 regnamespacerecv 4087 regnamespacesend 4088
 regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4095
+macaddr8 774 r i p macaddr8_in 4110 macaddr8_out 4111 macaddr8_recv 3446 macaddr8_send 3447
+txid_snapshot 2970 r d x txid_snapshot_in 2939 txid_snapshot_out 2940 txid_snapshot_recv 2941 txid_snapshot_send 2942
+pg_lsn 3220 v d p pg_lsn_in 3229 pg_lsn_out 3230 pg_lsn_recv 3238 pg_lsn_send 3239
+pg_snapshot 5038 r d x pg_snapshot_in 5055 pg_snapshot_out 5056 pg_snapshot_recv 5057 pg_snapshot_send 5058
+xid8 5069 v d p xid8in 5070 xid8out 5081 xid8recv 5082 xid8send 5083
+ltree 16340 r i x ltree_in 16346 ltree_out 16347 ltree_recv 16348 ltree_send 16349
+lquery 16342 r i x lquery_in 16350 lquery_out 16351 lquery_recv 16352 lquery_send 16353
+ltxtquery 16344 r i x ltxtq_in 16354 ltxtq_out 16355 ltxtq_recv 16356 ltxtq_send 16357
 citext 16300 r i x citextin 16310 citextout 16311 citextrecv 16312 citextsend 16313
 hstore 16302 r i x hstore_in 16314 hstore_out 16315 hstore_recv 16316 hstore_send 16317
 """

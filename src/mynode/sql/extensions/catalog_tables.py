@@ -24,7 +24,7 @@ from mynode.sql.syntax.keywords import string_literal
 from mynode.sql.text_search.dictionaries import TEMPLATES
 from mynode.sql.text_search.objects import BUILT_IN, PARSER_OID, UNACCENT_OID, configurations, dictionaries
 from mynode.values.arrays import Vector
-from mynode.values.types import EXTENSION_TYPES, ObjectId, Row, SqlType, array_of
+from mynode.values.types import TYPES_OF_EXTENSIONS, ObjectId, Row, SqlType, array_of
 
 _CATALOG: Final = SYSTEM_SCHEMAS[BUILT_IN]
 _CLASS_OIDS: Final = {Extension: 3_079, Dictionary: 3_600, Configuration: 3_602, Collation: 3_456}
@@ -52,8 +52,8 @@ def _versions(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def _types_of(extension: Extension) -> tuple[SqlType, ...]:
-    type_ = EXTENSION_TYPES.get(extension.name)
-    return () if type_ is None else (type_, array_of(type_) or type_)
+    singles = TYPES_OF_EXTENSIONS.get(extension.name, ())
+    return tuple(each for single in singles for each in (single, array_of(single) or single))
 
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:

@@ -1,7 +1,7 @@
-"""The functions and operators of full-text search and of extensions.
+"""The functions and operators of extensions, of full-text search, and of the other extended types.
 
 They share names such as `=` and `||` with everyday functions. So the registry asks for them only if nothing else fits a
-call, or if an argument has an extended type. Their owner is an extension, or None for full-text search.
+call, or if an argument has an extended type. Their owner is an extension, or None if they are built in.
 """
 
 from __future__ import annotations
@@ -15,8 +15,10 @@ from typing import Final
 from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import search_path
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.inet import MACADDR8_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
-lazy from mynode.sql.extensions import citext, digests, hstore, trigrams, unaccent, uuids
+lazy from mynode.sql.extensions import citext, digests, hstore, ltree, trigrams, unaccent, uuids
+lazy from mynode.sql.functions import log_positions
 lazy from mynode.sql.text_search import functions as text_search
 
 BUILT_IN: Final = "pg_catalog"
@@ -45,9 +47,10 @@ def installed(schemas: Container[str] | None = None) -> tuple[str, ...]:
 @cache
 def _by_owner() -> Mapping[str | None, Sequence[Function]]:
     return {
-        None: text_search.FUNCTIONS,
+        None: (*text_search.FUNCTIONS, *log_positions.FUNCTIONS, *MACADDR8_FUNCTIONS),
         "citext": citext.FUNCTIONS,
         "hstore": hstore.FUNCTIONS,
+        "ltree": ltree.FUNCTIONS,
         "pg_trgm": trigrams.FUNCTIONS,
         "pgcrypto": digests.FUNCTIONS,
         "unaccent": unaccent.FUNCTIONS,

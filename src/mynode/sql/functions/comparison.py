@@ -24,7 +24,9 @@ from mynode.values.types import (
     FLOAT,
     INTEGER,
     JSONB,
+    LTREE,
     NUMERIC,
+    PG_LSN,
     REAL,
     SAME_AS_TEXT,
     TEXT,
@@ -93,13 +95,13 @@ def ordinal_of_label(type_: SqlType) -> Function:
 
 
 FOLDED: Final = Function("folded", (CITEXT,), TEXT, operator.attrgetter("folded"), "{0}.folded")
-"""The sort key of a CITEXT, or of a keyed text."""
+"""The sort key of a CITEXT, a keyed text or a `SortedText`."""
 JSONB_ORDER: Final = Function("jsonb_order", (JSONB,), BYTEA, operator.attrgetter("order"), "{0}.order")
 
 
 def is_folded(type_: SqlType) -> bool:
     """Whether `FOLDED` applies to values of this type."""
-    return type_.base is CITEXT or (type_.is_keyed and type_.element is None)
+    return type_.base in (CITEXT, PG_LSN, LTREE) or (type_.is_keyed and type_.element is None)
 
 
 def as_in_python(type_: SqlType) -> Iterator[Function]:

@@ -1,16 +1,16 @@
-"""Functions and operators of INET and CIDR."""
+"""Functions and operators of INET, CIDR and MAC addresses."""
 
 from __future__ import annotations
 
 import operator
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
 from functools import partial
 from typing import Final
 
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError
 from mynode.sql.functions.function import Function
 from mynode.values.inet import Inet
-from mynode.values.types import BIGINT, BOOLEAN, CIDR, INET, INTEGER, MACADDR, MAX_BIGINT, TEXT
+from mynode.values.types import BIGINT, BOOLEAN, CIDR, INET, INTEGER, MACADDR, MACADDR8, MAX_BIGINT, TEXT, SqlType
 
 
 def _at(like: Inet, number: int, bits: int | None = None) -> Inet:
@@ -69,6 +69,22 @@ def _abbreviated(network: Inet) -> str:
     return f"{'.'.join(map(str, network.address[: max(1, (network.bits + 7) // 8)]))}/{network.bits}"
 
 
+def _by_bytes(change: Callable[..., int], *addresses: str) -> str:
+    """The MAC address each of whose bytes is computed from the same byte of these."""
+    return bytes(map(change, *(bytes.fromhex(each.replace(":", "")) for each in addresses))).hex(":")
+
+
+def _of_mac_addresses(type_: SqlType) -> Iterator[Function]:
+    yield Function("trunc", (type_,), type_, lambda address: address[:8] + ":00" * (type_.length - 3))
+    yield Function("~", (type_,), type_, partial(_by_bytes, lambda byte: byte ^ 0xFF), is_operator=True)
+    yield Function("&", (type_, type_), type_, partial(_by_bytes, operator.and_), is_operator=True)
+    yield Function("|", (type_, type_), type_, partial(_by_bytes, operator.or_), is_operator=True)
+
+
+MACADDR8_FUNCTIONS: Final = (
+    *_of_mac_addresses(MACADDR8),
+    Function("macaddr8_set7bit", (MACADDR8,), MACADDR8, lambda address: f"{int(address[:2], 16) | 2:02x}{address[2:]}"),
+)
 _PAIR: Final = (INET, INET)
 
 INET_FUNCTIONS: Final = (
@@ -85,7 +101,7 @@ INET_FUNCTIONS: Final = (
     Function("set_masklen", (CIDR, INTEGER), CIDR, lambda value, bits: _with_length(value, bits).as_network()),
     Function("inet_same_family", _PAIR, BOOLEAN, lambda a, b: a.size == b.size),
     Function("inet_merge", _PAIR, CIDR, _merged),
-    Function("trunc", (MACADDR,), MACADDR, lambda address: address[:8] + ":00:00:00"),
+    *_of_mac_addresses(MACADDR),
     Function("<<", _PAIR, BOOLEAN, lambda a, b: a.bits != b.bits and a.is_within(b), is_operator=True),
     Function(">>", _PAIR, BOOLEAN, lambda a, b: a.bits != b.bits and b.is_within(a), is_operator=True),
     Function("<<=", _PAIR, BOOLEAN, Inet.is_within, is_operator=True),

@@ -101,6 +101,7 @@ from mynode.values.types import (
     FLOAT,
     INTEGER,
     JSONB,
+    MACADDR8,
     RANGE_NAMES,
     REAL,
     RECORD,
@@ -109,6 +110,7 @@ from mynode.values.types import (
     UNKNOWN,
     UUID,
     VECTORS,
+    XID8,
     Category,
     SqlType,
     array_of,
@@ -287,7 +289,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return array_agg_of(given)
     if name in ("min", "max") and given is not None and (given.labels or _is_own_array(given)):
         return extreme_of(name, given)
-    if name in ("min", "max") and given is not None and is_folded(given):
+    if name in ("min", "max") and given is not None and (is_folded(given) or given in (XID8, MACADDR8)):
         return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
     for wanted in (given, TEXT if given in (UNKNOWN, CITEXT, *SAME_AS_TEXT) or (given and given.collation) else None):
         for aggregate in fitting:
@@ -319,6 +321,10 @@ def _operators_for(
     enum = next((type_ for type_ in types if type_.category is Category.ENUM), None)
     if enum is not None and len(types) == 2 and all(type_ in (enum, UNKNOWN) for type_ in types):
         return comparisons_of_enum(symbol, enum)
+    if UNKNOWN in types and any(type_.element and is_extended_type(type_) for type_ in types):
+        own = choose(added_functions(symbol, extensions), types, untyped_parameter)
+        if len(own) == 1:  # `ltree[] @> ltree` fits better than the operator of all arrays.
+            return own
     candidates = _candidates(_OPERATORS.get(symbol, ()), symbol, types)
     chosen = _operators_among(candidates, types, untyped_parameter)
     if _may_be_added(chosen, types) or (symbol == "@@" and JSONB not in types):

@@ -15,7 +15,7 @@ from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import SystemContext
-from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TID, array_of
+from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TID, XID8, array_of
 
 _XID_BITS: Final = 32
 _XID_MASK: Final = (1 << _XID_BITS) - 1
@@ -108,12 +108,13 @@ CURSOR_ROWS: Final = Function(
 )
 """The hidden column of a cursor for WHERE CURRENT OF: for each table, the key and the origin of its row."""
 
+_OWN_IDS: Final = {"txid_current": BIGINT, "pg_current_xact_id": XID8}
 ROW_VERSIONS: Final = (
     Function("age", (OID,), INTEGER, _age, takes_context=True),
     AS_XID,
-    *(Function(name, (), BIGINT, _own_id, takes_context=True) for name in ("txid_current", "pg_current_xact_id")),
+    *(Function(name, (), type_, _own_id, takes_context=True) for name, type_ in _OWN_IDS.items()),
     *(
-        Function(f"{name}_if_assigned", (), BIGINT, _id_if_assigned, nullable=True, takes_context=True)
-        for name in ("txid_current", "pg_current_xact_id")
+        Function(f"{name}_if_assigned", (), type_, _id_if_assigned, nullable=True, takes_context=True)
+        for name, type_ in _OWN_IDS.items()
     ),
 )

@@ -7,7 +7,7 @@ So they are made for the whole types of their arguments, and first convert these
 | CHAR(n) | with its spaces            | the same  |
 | REAL    | with the digits of a REAL  | the same  |
 | CIDR    | with its length, also /32  | the same  |
-| OID     |                            | a string  |
+| OID, XID8 |                          | a string  |
 | HSTORE  |                            | an object |
 """
 
@@ -24,7 +24,7 @@ from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
 from mynode.values.padding import Convert, for_parts
 from mynode.values.text import in_texts
-from mynode.values.types import HSTORE, OID, SqlType, Value
+from mynode.values.types import HSTORE, OID, XID8, SqlType, Value
 
 _KEPT: Final = 256
 _TO_TEXTS: Final = ("array_to_string", "concat", "concat_ws", "format", "hstore", "quote_literal", "quote_nullable")
@@ -37,7 +37,7 @@ def _in_json(single: SqlType) -> Convert | None:
 
 
 def _in_older_json(single: SqlType) -> Convert | None:
-    return str if single.base is OID else None
+    return str if single.base in (OID, XID8) else None
 
 
 def shows_values(function: Function) -> bool:

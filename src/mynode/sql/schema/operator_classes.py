@@ -11,11 +11,12 @@ from mynode.relation.extensions import Additions
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import column_types
 from mynode.sql.catalog.index_methods import CLASSES, OperatorClass, inverted_classes
-from mynode.values.types import CIDR, INET, TEXTS, TSQUERY, SqlType, has_rows, is_comparable
+from mynode.values.types import CIDR, INET, LTREE, TEXTS, TSQUERY, SqlType, has_rows, is_comparable
 
 _OF_VALUES: Final = re.compile(
     "(?:array|bool|bpchar|bytea|char|citext|date|enum|float[48]|inet|int[248]|interval|jsonb|name|numeric|oid|range|"
-    "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist_[a-z0-9]+|btree_hstore|hash_hstore)"
+    "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist__?[a-z0-9]+|btree_hstore|hash_hstore|"
+    "ltree|hash_ltree|macaddr8?|pg_lsn|xid8)"
     "(?:_pattern|_minmax|_minmax_multi|_bloom|_inclusion)?_ops"
 )
 """The classes that index whole values. They have no effect, because each type has only one order here."""
@@ -55,7 +56,8 @@ def _check_whole_values(method: str, type_: SqlType, declared: str | None, addit
             hint=owner and f"Run CREATE EXTENSION {owner}.",
         )
     if method not in ("gin", "gist") or (
-        method == "gist" and (type_ in (INET, CIDR, TSQUERY) or type_.category.value == "R")
+        method == "gist"
+        and (type_ in (INET, CIDR, TSQUERY) or LTREE in (type_, type_.element) or type_.category.value == "R")
     ):
         return
     is_plain = is_comparable(type_) and type_.element is None and not has_rows(type_)

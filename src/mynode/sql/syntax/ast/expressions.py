@@ -213,7 +213,7 @@ class BinaryOperator(Enum):
 
 
 class OtherOperator(Frozen):
-    """A symbol that only a user-defined operator can have."""
+    """Any other symbol, such as that of a user-defined operator."""
 
     value: str
 

@@ -405,32 +405,34 @@ def _named_operator(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 def _operator_in_parentheses(cursor: Cursor, left: ast.Expression, position: int) -> _Operation:
     token = cursor.advance()
     symbol = token.text if token.text == "?" else token.symbol
-    if symbol == "?" and cursor.symbol in ("|", "&"):
+    if symbol == "?" and cursor.symbol in _AFTER_QUESTION_MARK:
         symbol += cursor.advance().symbol
     cursor.expect(")")
     if symbol in _LIKES:
         return _like_by_symbol(cursor, left, symbol, position)
-    if symbol != OTHER_OPERATOR and symbol not in _BINARY_SYMBOLS:
+    if symbol not in (OTHER_OPERATOR, "@") and symbol[0] != "?" and symbol not in _BINARY_SYMBOLS:
         raise UndefinedFunctionError(f"operator does not exist: {symbol}", position=position)
-    operator = ast.OtherOperator(token.value) if symbol == OTHER_OPERATOR else ast.BinaryOperator(symbol)
+    symbol = token.value if symbol == OTHER_OPERATOR else symbol
+    operator = ast.BinaryOperator(symbol) if symbol in _BINARY_SYMBOLS else ast.OtherOperator(symbol)
     if cursor.symbol in _QUANTIFIERS:
         return _quantified(cursor, operator, left, position)
     return ast.Binary(operator, left, parse_expression(cursor, precedence.OTHER), position)
 
 
+_AFTER_QUESTION_MARK: Final = ("|", "&", "@>", "<@", "~", "@")
 _BINARY_SYMBOLS: Final = frozenset(operator.value for operator in ast.BinaryOperator)
 _LIKES: Final = {"~~": (False, False), "~~*": (True, False), "!~~": (False, True), "!~~*": (True, True)}
 """The operators that mean LIKE and ILIKE: whether they ignore case, and whether they are negated."""
 
 
 def _has_key(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    """`left ? key`, `left ?| keys` or `left ?& keys`. After an operand, a question mark is not a parameter."""
+    """`left ? key`, `left ?| keys` and the like. After an operand, a question mark is not a parameter."""
     if cursor.token.text != "?":
         raise cursor.error()
     token = cursor.advance()
-    operator = ast.BinaryOperator.HAS_KEY
-    if cursor.symbol in ("|", "&") and cursor.token.position == token.position + 1:
-        operator = ast.BinaryOperator(f"?{cursor.advance().symbol}")
+    is_joined = cursor.symbol in _AFTER_QUESTION_MARK and cursor.token.position == token.position + 1
+    symbol = f"?{cursor.advance().symbol}" if is_joined else "?"
+    operator = ast.BinaryOperator(symbol) if symbol in ast.BinaryOperator else ast.OtherOperator(symbol)
     return ast.Binary(operator, left, parse_expression(cursor, precedence.OTHER), token.position)
 
 
@@ -652,7 +654,7 @@ _INFIXES: Final[dict[str, _Infix]] = {
             ast.BinaryOperator.WITH_FIELDS,
         )
     },
-    OTHER_OPERATOR: _Infix(precedence.OTHER, _other_operator),
+    **dict.fromkeys((OTHER_OPERATOR, "@"), _Infix(precedence.OTHER, _other_operator)),
     PARAMETER: _Infix(precedence.OTHER, _has_key),
     **dict.fromkeys(_LIKES, _Infix(precedence.OTHER, _like_operator)),
     "+": _binary(ast.BinaryOperator.ADD, precedence.ADDITIVE),
