@@ -26,7 +26,7 @@ def main():
     with own_postgres() as server:
         if server is None:
             sys.exit("`postgres` is not installed")
-        for extension in ("citext", "hstore", "pg_trgm", "pgcrypto", "unaccent", "uuid-ossp"):
+        for extension in ("citext", "fuzzystrmatch", "hstore", "ltree", "pg_trgm", "pgcrypto", "unaccent", "uuid-ossp"):
             server.execute(f'CREATE EXTENSION "{extension}"')
         for owner, name, types, names, defaults, variadic in server.execute(f"{_FUNCTIONS} UNION ALL {_OPERATORS}"):
             if all(map(oid_of, types)):
