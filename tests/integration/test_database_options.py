@@ -124,3 +124,19 @@ async def test_an_older_cluster_keeps_its_aliases_until_they_are_dropped(nursery
         await client.execute(sql)
     assert await client.execute("SELECT current_database(), to_regclass('t')") == [("postgres", None)]
     assert await client.execute("SELECT datname FROM pg_database ORDER BY 1") == [("mynode",), ("postgres",)]
+
+
+async def test_a_large_copy_is_one_snapshot_while_the_source_is_written(nursery, autojump_clock, monkeypatch):
+    monkeypatch.setattr("mynode.mvcc.writeset.SPILLED_WRITES_BYTES", 20_000)
+    async with users(nursery, "CREATE DATABASE shop") as (_, (writer, admin, reader)):
+        await writer("SET database = shop", "CREATE TABLE t (id serial PRIMARY KEY, n int, pad text UNIQUE)")
+        assert await writer("INSERT INTO t (n, pad) SELECT 0, md5(g::text) FROM generate_series(1, 3000) g") == []
+        copying = admin.begins("CREATE DATABASE copy TEMPLATE shop")
+        for _ in range(20):
+            assert await writer("UPDATE t SET n = n + id - 1500 WHERE id IN (1, 2999)") == []
+        assert await copying.result(60) == []
+        assert await admin("ALTER DATABASE shop RENAME TO old") == "55006"
+        assert await admin("ALTER DATABASE copy RENAME TO new") == []
+        assert await reader("SET database = new", "SELECT count(*), sum(n) FROM t") == [(3000, 0)]
+        assert await reader("INSERT INTO t (pad) VALUES ('') RETURNING id") == [3001]
+        assert await reader("INSERT INTO t (pad) VALUES (md5('2999'))") == "23505"

@@ -22,7 +22,7 @@ def test_the_examples_pass(tmp_path: Path) -> None:
     command = [sys.executable, "-m", "pytest", "-p", PLUGIN, "-p", "no:cacheprovider", "--basetemp", "t"]
     environment = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
     done = subprocess.run(command, cwd=tmp_path, env=environment, capture_output=True, text=True, check=False)
-    assert re.search(r"^=+ 3 passed in", done.stdout, re.MULTILINE), done.stdout + done.stderr
+    assert re.search(r"^=+ 5 passed in", done.stdout, re.MULTILINE), done.stdout + done.stderr
 
 
 def test_the_plugin_costs_nothing_until_it_is_used() -> None:

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from contextlib import contextmanager
 from typing import Any, TypeAlias
 
 from mynode.base.pausing import pause_if_due, with_pauses
@@ -103,6 +104,15 @@ class Transaction:
         """Read this view from now on. Everything that was read so far must be the same in it."""
         self.view = view
         self.version = view.version
+
+    @contextmanager
+    def in_database(self, database: DatabaseId) -> Iterator[None]:
+        """Look up names in another database during the block."""
+        here, self.database = self.database, database
+        try:
+            yield
+        finally:
+            self.database = here
 
     def let_go_of_view(self) -> None:
         """Release the view, so that the pages of its tree can be reused."""

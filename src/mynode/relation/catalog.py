@@ -652,7 +652,7 @@ def create_sequence(transaction: Transaction, draft: Sequence) -> Sequence:
     if transaction.get(table_record_key(draft.key, transaction.database)) is not None:
         raise DuplicateTableError(f'relation "{draft.name}" already exists')
     _need_temporary(transaction, draft.schema)
-    sequence_id = _new_counter(transaction)
+    sequence_id = new_counter(transaction)
     sequence = with_owner(transaction, replace(draft, id=sequence_id, counter=sequence_id))
     put_sequence(transaction, sequence)
     return sequence
@@ -694,10 +694,10 @@ def current_sequence(transaction: Transaction, sequence: Sequence) -> Sequence:
 def restarted(transaction: Transaction, sequence: Sequence, first: int, *, is_called: bool = False) -> Sequence:
     """The sequence with a new counter, so that it continues on every node with `first`, or after it if `is_called`."""
     transaction.delete(counter_key(sequence.counter))
-    return replace(sequence, counter=_new_counter(transaction, is_called=is_called), first=first)
+    return replace(sequence, counter=new_counter(transaction, is_called=is_called), first=first)
 
 
-def _new_counter(transaction: Transaction, *, is_called: bool = False) -> int:
+def new_counter(transaction: Transaction, *, is_called: bool = False) -> int:
     """Write the first record of a counter. Until COMMIT, the transaction takes its numbers from there."""
     counter = new_id(transaction)
     while transaction.view.get(counter_key(counter)):  # Older versions drew numbers for ids that were rolled back.

@@ -1,7 +1,8 @@
 """Databases: each has tables and views of its own, and all share the cluster's raft log, transactions and users.
 
 A database is a namespace for tables. Their ids are unique in the whole cluster, so rows and indexes need not know which
-database they belong to. A transaction resolves names in its `Transaction.database`.
+database they belong to. Oids are unique only within a database, because a copy keeps them (`database_copy`). A
+transaction resolves names in its `Transaction.database`.
 """
 
 from __future__ import annotations
@@ -26,6 +27,7 @@ from mynode.relation.catalog import (
     mark_access_changed,
     mark_changed,
     put_additions,
+    put_database,
     put_object,
     put_role,
     relation_keys,
@@ -66,17 +68,32 @@ def was_dropped(view: ReadView, database: DatabaseId, since: Version) -> bool:
     return all(view.newest_exceeds(key, key + b"\0", since) for key in keys)
 
 
-def create_database(transaction: Transaction, draft: Database) -> None:
-    """Create an empty database like the draft, with a free id. Raises `DuplicateDatabaseError`."""
-    known = database_ids(transaction)
-    if draft.name in known:
-        raise DuplicateDatabaseError(f'database "{draft.name}" already exists')
-    free = next(number for number in count(1) if number not in known.values())
-    require_newest(transaction)
-    transaction.put(database_key(draft.name), msgpack.packb(free))
+def create_database(transaction: Transaction, draft: Database) -> DatabaseId:
+    """Create an empty database like the draft, and return its id. Raises `DuplicateDatabaseError`."""
+    taken = set(database_ids(transaction).values())
+    free = next(number for number in count(1) if number not in taken)
+    _add_name(transaction, draft.name, free)
     if draft.owner != SUPERUSER_ID:
         mark_access_changed(transaction)
     transaction.put(schema_record_key("", free), encode_database(draft))
+    return free
+
+
+def rename_database(transaction: Transaction, database: Database, name: str) -> None:
+    """Give a database other than the first another name. Raises `DuplicateDatabaseError`.
+
+    Concurrent transactions in it conflict, as after a drop.
+    """
+    _add_name(transaction, name, database.id)
+    remove_name(transaction, database.name)
+    put_database(transaction, database)  # A built-in one has had its options from its name.
+
+
+def _add_name(transaction: Transaction, name: str, database: DatabaseId) -> None:
+    if id_of_database(transaction, name) is not None:
+        raise DuplicateDatabaseError(f'database "{name}" already exists')
+    require_newest(transaction)
+    transaction.put(database_key(name), msgpack.packb(database))
 
 
 def is_empty(catalog: Catalog) -> bool:
@@ -96,15 +113,14 @@ def move_old_defaults(transaction: Transaction) -> None:
     Those records do not say for which database they were meant, and have applied to all. So they go on applying to all
     that exist. Call this before a change that must not reach the others, or before a name can be used again.
     """
-    known, here = roles(transaction), transaction.database
+    known = roles(transaction)
     if not any(role.defaults for role in known.values()):
         return
     for role in known.values():
         if role.defaults:
             put_role(transaction, replace(role, defaults=()))
-    try:
-        for number in sorted(set(database_ids(transaction).values())):
-            transaction.database = number
+    for number in sorted(set(database_ids(transaction).values())):
+        with transaction.in_database(number):
             mark_changed(transaction)
             catalog = Catalog.load(transaction)
             places: list[Schema | Database] = [catalog.here, *catalog.schemas.values()]
@@ -112,8 +128,6 @@ def move_old_defaults(transaction: Transaction) -> None:
                 if old := old_defaults(known, place.name if isinstance(place, Schema) else None):
                     merged = {(each.creator, each.kind): each for each in (*place.default_grants, *old)}
                     put_object(transaction, replace(place, default_grants=tuple(merged.values())))
-    finally:
-        transaction.database = here
 
 
 def drop_database(transaction: Transaction, name: str) -> None:
@@ -121,13 +135,12 @@ def drop_database(transaction: Transaction, name: str) -> None:
 
     Concurrent transactions in that database conflict, because each has read its record.
     """
-    database, here = find_database(transaction, name), transaction.database
+    database = find_database(transaction, name)
     require_newest(transaction)
     if is_alias(name, database):
         remove_name(transaction, name)
         return
-    transaction.database = database
-    try:
+    with transaction.in_database(database):
         for records in (schemas_range(database), routines_range(database)):
             for key, _ in transaction.scan(*records):
                 transaction.delete(key)
@@ -140,7 +153,5 @@ def drop_database(transaction: Transaction, name: str) -> None:
                 discard(transaction, table, None)
             drop_relation(transaction, relation)
         mark_changed(transaction)
-    finally:
-        transaction.database = here
     drop_defaults(transaction, database=database)
     remove_name(transaction, name)

@@ -121,6 +121,12 @@ def database_range(database: DatabaseId) -> tuple[bytes, bytes]:
     return _names(database), _names(database) + ABOVE
 
 
+def in_database(key: bytes, database: DatabaseId) -> bytes:
+    """The key that a record of one database has in another."""
+    kind, _, name = record_kind(key)
+    return _names(database) + kind.value + name
+
+
 def changed_key(database: DatabaseId) -> bytes:
     """The key that all changes of the database's catalog write."""
     return _names(database) + _CHANGED

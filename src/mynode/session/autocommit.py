@@ -308,6 +308,8 @@ class Autocommit:
         tree = write.parsed.ast
         if isinstance(tree, ast.AlterTable) and ast.ValidateConstraint in map(type, tree.alterations):
             first = 2  # It records no reads that could show its view to be stale.
+        if isinstance(tree, (ast.CreateDatabase, ast.FromPast)):
+            first = 2  # Neither do these, for what they copy.
         for attempt in count(first):
             if attempt > 1:
                 if is_weaker:

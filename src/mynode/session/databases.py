@@ -1,4 +1,4 @@
-"""CREATE DATABASE, DROP DATABASE, and the options of ALTER DATABASE."""
+"""CREATE DATABASE, DROP DATABASE, and ALTER DATABASE with options or RENAME."""
 
 from __future__ import annotations
 
@@ -20,87 +20,73 @@ from mynode.mvcc.keyspace import FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_database
 from mynode.relation.database_names import id_of_database, is_alias
-from mynode.relation.databases import create_database, drop_database, find_database, is_empty, move_old_defaults
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.databases import drop_database, find_database, move_old_defaults, rename_database
+from mynode.relation.roles import OWNERSHIP, Role
 from mynode.relation.schema import Database
 from mynode.session.api import Completion, Notice
 from mynode.session.backends import Backend
 from mynode.session.setting_values import Integer, read_boolean
 from mynode.sql.binding.privileges import current_role, database_named, denied, has_privilege, is_member, role_named
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.backends import check_may_signal
 from mynode.sql.functions.sleeping import Sleep
 from mynode.sql.syntax import ast
 from mynode.values.types import MAX_INTEGER
+lazy from mynode.session.templates import Template
 lazy from mynode.sql.collations import api as collations
 
 LEAVING_S: Final = 5.0
-"""How long DROP DATABASE waits for sessions to end. A node may not have noticed yet that a client has left."""
+"""How long DROP and RENAME wait for sessions to end. A node may not have noticed yet that a client has left."""
 _POLL_S: Final = 0.05
 _LIMIT: Final = Integer("", -1, MAX_INTEGER)
 _UTF8: Final = ("utf8", "utf-8", "unicode", "6")
 _OF_LOCALES: Final = ("lc_collate", "lc_ctype", "locale", "locale_provider", "icu_locale")
 
 
-def change_databases(
-    transaction: Transaction,
-    change: ast.DatabaseControl,
-    catalog: Catalog,
-    backend: Backend,
-    now: Callable[[], datetime],
-) -> Completion:
+def change_databases(change: ast.DatabaseControl, context: ExecutionContext, backend: Backend) -> Completion:
     """Carry out the statement. Raises `MyNodeError`."""
+    transaction, catalog = context.transaction, context.unrecorded_catalog()
     match change:
         case ast.CreateDatabase():
-            return _create(transaction, change, catalog)
+            return _create(change, context, catalog)
         case ast.AlterDatabase():
             return _alter(transaction, change, catalog)
+        case ast.RenameDatabase():
+            return _rename(transaction, change, catalog, backend, context.present)
         case ast.DropDatabase():
-            return _drop(transaction, change, catalog, backend, now)
+            return _drop(transaction, change, catalog, backend, context.present)
         case _:
             assert_never(change)
 
 
-def _create(transaction: Transaction, change: ast.CreateDatabase, catalog: Catalog) -> Completion:
-    owner = role = current_role(catalog)
+def _check_creates(role: Role, what: str) -> None:
     if not (role.is_superuser or role.creates_databases):
         raise InsufficientPrivilegeError(
-            "permission denied to create database", hint="This needs the CREATEDB attribute."
+            f"permission denied to {what} database", hint="This needs the CREATEDB attribute."
         )
-    template, locales = "template1", dict[str, str]()
+
+
+def _create(change: ast.CreateDatabase, context: ExecutionContext, catalog: Catalog) -> Completion:
+    owner = role = current_role(catalog)
+    _check_creates(role, "create")
+    source, locales = "template1", dict[str, str]()
     for option in change.options:
         match option.name, option.value:
             case "owner", str(name):
                 owner = role_named(catalog, ast.Identifier(name, option.position))
             case "template", str(name):
-                template = name
+                source = name
             case "encoding", str(name) if name.lower() not in _UTF8:
                 raise FeatureNotSupportedError("an encoding other than UTF8 is not supported", position=option.position)
             case kind, str(name) if kind in _OF_LOCALES:
                 locales[kind] = name
     if not is_member(catalog, role, owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-    locale = _template(transaction, template, catalog).locale
-    locale = collations.locale_of(locales, locale) if locales else locale
-    move_old_defaults(transaction)
-    create_database(
-        transaction, _with_options(Database(name=change.name, owner=owner.id, locale=locale), change.options)
-    )
-    return Completion("CREATE DATABASE", -1)
-
-
-def _template(transaction: Transaction, name: str, catalog: Catalog) -> Database:
-    """A new database is empty, so its template must be empty too. An alias stands for an empty one."""
-    if is_alias(name, find_database(transaction, name)):
-        return Database()
-    template = database_named(catalog, name)
-    if not (template.is_template or has_privilege(catalog, current_role(catalog), template, OWNERSHIP)):
-        raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')
-    if not is_empty(Catalog.load(transaction.view, template.id)):
-        raise FeatureNotSupportedError(
-            f'copying a database is not supported yet, and the template "{name}" is not empty',
-            hint="Use TEMPLATE template0, and load a dump of the template if you need its objects.",
-        )
-    return template
+    template = Template.named(source, change.as_of, context)
+    locale = collations.locale_of(locales, template.database.locale) if locales else template.database.locale
+    move_old_defaults(context.transaction)
+    draft = _with_options(Database(name=change.name, owner=owner.id, locale=locale), change.options)
+    return Completion("CREATE DATABASE", -1, notices=template.copy(draft, context))
 
 
 def _with_options(database: Database, options: Iterable[ast.DatabaseOption]) -> Database:
@@ -125,16 +111,41 @@ def _owned(transaction: Transaction, name: str, catalog: Catalog) -> Database:
     return database
 
 
-def _alter(transaction: Transaction, change: ast.AlterDatabase, catalog: Catalog) -> Completion:
-    database = _with_options(_owned(transaction, change.name, catalog), change.options)
-    if is_alias(change.name, database.id):
+def _own_name(transaction: Transaction, name: str, catalog: Catalog) -> Database:
+    database = _owned(transaction, name, catalog)
+    if is_alias(name, database.id):
         raise WrongObjectTypeError(
-            f'"{change.name}" is another name for the database "{database.name}"',
+            f'"{name}" is another name for the database "{database.name}"',
             hint="Name that database, or drop this name and create a database with it.",
         )
+    return database
+
+
+def _alter(transaction: Transaction, change: ast.AlterDatabase, catalog: Catalog) -> Completion:
+    database = _with_options(_own_name(transaction, change.name, catalog), change.options)
     if database.id == transaction.database and not database.allows_connections:
         raise InvalidParameterValueError("cannot disallow connections for current database")
     put_database(transaction, database)
+    return Completion("ALTER DATABASE", -1)
+
+
+def _rename(
+    transaction: Transaction,
+    change: ast.RenameDatabase,
+    catalog: Catalog,
+    backend: Backend,
+    now: Callable[[], datetime],
+) -> Completion:
+    database = _own_name(transaction, change.name, catalog)
+    _check_creates(current_role(catalog), "rename")
+    if database.id == FIRST_DATABASE:
+        raise FeatureNotSupportedError(
+            f'the database "{database.name}" cannot be renamed', hint="Copy it with CREATE DATABASE ... TEMPLATE."
+        )
+    rename_database(transaction, database, change.new_name)
+    if database.id == transaction.database:
+        raise FeatureNotSupportedError("current database cannot be renamed")
+    _wait_until_unused(change, catalog, backend, now)
     return Completion("ALTER DATABASE", -1)
 
 
@@ -158,17 +169,18 @@ def _drop(
 
 
 def _wait_until_unused(
-    change: ast.DropDatabase, catalog: Catalog, backend: Backend, now: Callable[[], datetime]
+    change: ast.DropDatabase | ast.RenameDatabase, catalog: Catalog, backend: Backend, now: Callable[[], datetime]
 ) -> None:
     """A session that arrives after this gets an error from its next statement, and commits nothing after the drop.
 
     A pool replaces each terminated session at once. So FORCE waits only for those that it finds first.
     """
     first: set[int] = set()
+    is_drop = isinstance(change, ast.DropDatabase)
     for waits_left in range(round(LEAVING_S / _POLL_S), -1, -1):
         if not (users := [row for row in backend.rows(None, now()) if row.datname == change.name]):
             return
-        if change.is_forced:
+        if isinstance(change, ast.DropDatabase) and change.is_forced:
             for row in users:
                 check_may_signal(catalog, row.usename, terminates=True)
             for row in users:
@@ -181,5 +193,5 @@ def _wait_until_unused(
     raise ObjectInUseError(
         f'database "{change.name}" is being accessed by other users',
         detail=f"Other sessions that use the database: {len(users)}.",
-        hint="Close them, or add WITH (FORCE).",
+        hint="Close them, or add WITH (FORCE)." if is_drop else "Close them, or end them with pg_terminate_backend.",
     )

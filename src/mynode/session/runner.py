@@ -22,6 +22,7 @@ from msgspec.structs import replace as changed
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_STORED_RESULT_BYTES, ROWS_PER_BATCH, SHORT_ROWS_BYTES
 from mynode.base.pausing import TooLongError, in_place, without_waits
 from mynode.base.sql_errors import (
@@ -80,6 +81,7 @@ from mynode.transactions.lock_messages import TurnedAway
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
+lazy from mynode.sql import past_rows
 lazy from mynode.sql.policies import api as policies
 
 _WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]
@@ -364,6 +366,16 @@ class Runner:
             runner._plans = Plans(runner._engine, {})
         return runner
 
+    def _with_past(self, parsed: ParsedStatement, transaction: Transaction) -> ParsedStatement:
+        """The statement with the past that it reads, if it is an `ast.FromPast`."""
+        if type(parsed.ast) is not ast.FromPast:
+            return parsed
+        parsed, newest = self._engine.parse_exactly(parsed), self.data.backend.newest_view() or transaction.view
+        tree = parsed.ast if isinstance(parsed.ast, ast.FromPast) else unreachable("literals do not change the kind")
+        past = old_views.view_as_of(newest, tree.as_of, self.now())
+        engine = self.for_past(past, newest)._engine
+        return past_rows.with_past(parsed, tree, engine, self.transaction(past, record_reads=False))
+
     def before_commit(self, transaction: Transaction) -> None:
         """Carry out the ON COMMIT of the session's temporary tables. The transaction is proposed next."""
         schema = self.data.temporary
@@ -385,7 +397,7 @@ class Runner:
         types: tuple[SqlType, ...] = ()
         if parsed.control is None:
             source = yield from self.source()
-            types, columns = self._engine.describe(parsed, source, declared)
+            types, columns = self._engine.describe(self._with_past(parsed, source), source, declared)
         elif isinstance(parsed.control, ast.Show):
             columns = shown_columns(parsed.control)
         elif isinstance(parsed.control, ast.ExplainTrace):
@@ -537,8 +549,9 @@ class Runner:
             if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
                 transaction.check_writable(command)
         if isinstance(parsed.control, ast.DatabaseControl):
-            catalog, backend = self._engine.catalog(transaction), self.data.backend
-            return Collected(databases.change_databases(transaction, parsed.control, catalog, backend, self.now))
+            context = self.context(transaction, (), now)
+            context.engine = self._engine
+            return Collected(databases.change_databases(parsed.control, context, self.data.backend))
         run, prepared, _ = self._started(self.with_arguments(request, transaction), parsed, transaction, now)
         return Collected.of(run, prepared.columns)
 
@@ -611,6 +624,10 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
     ) -> tuple[PreparedStatement, tuple[bytes, ...] | None]:
         plans, meaning, types = self._plans, self.data.meaning(), request.parameter_types
+        if type(parsed.ast) is ast.FromPast:
+            return self._engine.prepare(
+                self._with_past(parsed, transaction), transaction, request.parameters, types
+            ), None
         found = plans.find(parsed.text, request.parameters, types, meaning)
         if found is not None and plans.holds(found[0], transaction):
             plan, values, general = found

@@ -67,6 +67,8 @@ _CREATED: Final[Mapping[type, str]] = {
 def _creates_temporary(statement: ast.Statement) -> bool:
     if isinstance(statement, ast.RoutineStatement):
         return TEMPORARY in statement.text.lower()
+    if isinstance(statement, ast.FromPast):
+        statement = statement.statement
     attribute = _CREATED.get(type(statement))
     return attribute is not None and getattr(statement, attribute).schema == TEMPORARY
 

@@ -77,7 +77,13 @@ class StateControl:
                 yield self._runner.done(request, WriteResult(Completion(tag, -1)), request.floor)
             case ast.SetVariable() | ast.SetTransaction():
                 yield self._runner.done(request, WriteResult((yield from self._set(request, control))), request.floor)
-            case ast.AlterSystem() | ast.CreateDatabase() | ast.AlterDatabase() | ast.DropDatabase():
+            case (
+                ast.AlterSystem()
+                | ast.CreateDatabase()
+                | ast.AlterDatabase()
+                | ast.RenameDatabase()
+                | ast.DropDatabase()
+            ):
                 if self._data.block is not None:
                     raise ActiveTransactionError(f"{command_of(parsed)} cannot run inside a transaction block")
                 if isinstance(control, ast.AlterSystem):
@@ -179,6 +185,7 @@ class StateControl:
         if self._data.block is not None:
             raise ActiveTransactionError(f"{DATABASE} cannot be changed inside a transaction block")
         self._runner.enter((yield from open_view(OpenFreshView())), FIRST_NAME if name is None else name)
+        self._data.last_numbers.clear()  # A copy of a database has sequences with the same ids.
 
 
 def _in_vain(request: StatementRequest, command: str) -> Completion:

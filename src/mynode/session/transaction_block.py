@@ -302,7 +302,7 @@ def command_of(parsed: ParsedStatement) -> str:
 
     They come from the name of its class in the syntax tree.
     """
-    tree = parsed.ast
+    tree = parsed.ast.statement if isinstance(parsed.ast, ast.FromPast) else parsed.ast
     if isinstance(tree, ast.WithChanges):
         tree = next(table.change for table in tree.tables if isinstance(table, ast.CommonChange))
     if isinstance(tree, ast.MaterializedStatement):

@@ -39,7 +39,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.pausing import pause_if_due
 from mynode.base.recently_used import RecentlyUsed
-from mynode.base.sql_errors import SqlError, WrongObjectTypeError
+from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, WrongObjectTypeError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -192,7 +192,7 @@ class SqlEngine:
         if (prepared := self._prepare_as_general(parsed.general, source, parameters, declared)) is not None:
             self._prepared.put((meaning, prepared.signature), len(parsed.text), prepared)
             return prepared
-        prepared = self._prepare_for(self._parse_exactly(parsed), catalog, source, own)
+        prepared = self._prepare_for(self.parse_exactly(parsed), catalog, source, own)
         self._shapes.narrow(parsed.text)
         return prepared
 
@@ -247,7 +247,8 @@ class SqlEngine:
             check_count(len(planned.parameter_types), len(value_types))
             convert = converter(planned.parameter_types, value_types)
         prepared = PreparedStatement(planned, convert, signature, self)
-        self._prepared.put((_meaning_of(parsed, catalog), signature), len(parsed.text), prepared)
+        if parsed.past is None:
+            self._prepared.put((_meaning_of(parsed, catalog), signature), len(parsed.text), prepared)
         return prepared
 
     def _prepare_as_general(
@@ -267,7 +268,7 @@ class SqlEngine:
         except SqlError:
             return None
 
-    def _parse_exactly(self, parsed: ParsedStatement) -> ParsedStatement:
+    def parse_exactly(self, parsed: ParsedStatement) -> ParsedStatement:
         """The statement parsed with its own literals, instead of in its general form."""
         if parsed.general is None:
             return parsed
@@ -293,7 +294,8 @@ class SqlEngine:
         def make() -> Planned:
             types = ParameterTypes(declared)
             made = plan_statement(parsed, catalog, types, source, self._without_rule, counts_rows=self._counts_rows)
-            self._planned.put(key, len(parsed.text), made)
+            if parsed.past is None:
+                self._planned.put(key, len(parsed.text), made)
             return made
 
         planned = find() or self.planning.get(key, find, make)
@@ -317,7 +319,7 @@ class SqlEngine:
             with suppress(SqlError):  # The exact text has the position of the error.
                 types, columns = self.describe(self.parse(general.text), source, general.all_types(declared))
                 return general.of_client(types), columns
-        parsed = self._parse_exactly(parsed)
+        parsed = self.parse_exactly(parsed)
         with _errors_depend_on_catalog(source):
             catalog = self.catalog(source)
             planned = self._plan(parsed, catalog, types_by_number(declared, catalog), source)
@@ -354,7 +356,7 @@ class SqlEngine:
         tree, source = _prepare_of(prepare), context.transaction
         use_types(self.catalog(source))
         declared = prepared_calls.declared_types(tree)
-        statement = self._parse_exactly(self.parse(tree.text))
+        statement = self.parse_exactly(self.parse(tree.text))
         try:
             with _errors_depend_on_catalog(source):
                 used = self._plan(statement, self.catalog(source), declared, source).parameter_types
@@ -434,6 +436,8 @@ class SqlEngine:
 
 def nested(parsed: ParsedStatement, parameters: ParameterTypes, context: ExecutionContext) -> PreparedStatement:
     """A statement inside a routine. Its parameters have their types already."""
+    if isinstance(parsed.ast, (ast.Query, ast.FromPast)) and parsed.ast.as_of is not None:
+        raise FeatureNotSupportedError("AS OF SYSTEM TIME is not supported in a routine")
     source = context.transaction
     with _errors_depend_on_catalog(source):
         planned = plan_statement(parsed, context.unrecorded_catalog(), parameters, source)

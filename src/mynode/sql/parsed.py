@@ -2,11 +2,13 @@
 
 from __future__ import annotations
 
+from collections.abc import Callable
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES, SHORT_STATEMENT_CHARS
 from mynode.relation.definitions import is_bound
+from mynode.sql import plan
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
@@ -35,6 +37,7 @@ class ParsedStatement(Frozen):
         locks_rows: whether it has FOR UPDATE or the like. A long write is not searched for that.
         is_converted: see `mynode.upgrade.definitions.converting_first`, which has run.
         is_bound: it is a part of a stored body, whose document is `text`.
+        past: plans the query of an `ast.FromPast`; see `mynode.sql.past_rows`. Such a plan serves only one run.
     """
 
     text: str
@@ -45,6 +48,7 @@ class ParsedStatement(Frozen):
     locks_rows: bool = False
     is_converted: bool = False
     is_bound: bool = False
+    past: Callable[..., plan.QueryNode] | None = None
 
 
 def parsed_from(text: str, tree: ast.Statement) -> ParsedStatement:

@@ -153,6 +153,7 @@ def plan_statement(
     try:
         tables = TableNames(catalog)
         tables.may_name_ctid = mentions_ctid(parsed.text)
+        tables.past = parsed.past
         planner = Planner(tables, parameters)
         with binding(parsed.text) if parsed.is_bound else nullcontext():
             bound = older_definitions.converting_first(parsed) if must_convert else planner.statement(parsed.ast)

@@ -1,4 +1,4 @@
-"""Runs a node in its own process, for tests that do not use Trio, and replaces it between tests."""
+"""Runs a node in its own process, for tests that do not use Trio, and gives each test a new node or database."""
 
 from __future__ import annotations
 
@@ -6,16 +6,19 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from contextlib import closing, contextmanager
 from pathlib import Path
 from typing import Final
 
 import mynode
 from mynode.cluster.directory import ClusterPlan, write_node_configs
 from mynode.cluster.launcher import node_command, node_environment
+from mynode.relation.roles import SUPERUSER
 from mynode.testing.cluster import START_TIMEOUT_S, free_addresses
 
 _LOOK_AGAIN_S: Final = 0.01
+_TEMPLATE: Final = "test_template"
+_COPY: Final = "test"
 
 
 @contextmanager
@@ -73,6 +76,31 @@ def fresh_nodes(directory: Path) -> Iterator[Callable[[], str]]:
             return address
 
         yield replace
+
+
+def new_template(address: str) -> str:
+    """Create the empty template on the node at this `HOST:PORT`, and return its URL."""
+    _execute(address, f"CREATE DATABASE {_TEMPLATE}")
+    return _url(address, _TEMPLATE)
+
+
+@contextmanager
+def copy_of_template(address: str) -> Iterator[str]:
+    """Yields the URL of a copy of the template, always the same. Afterwards it is dropped, with its sessions."""
+    _execute(address, f"CREATE DATABASE {_COPY} TEMPLATE {_TEMPLATE}")
+    try:
+        yield _url(address, _COPY)
+    finally:
+        _execute(address, f"DROP DATABASE IF EXISTS {_COPY} WITH (FORCE)")
+
+
+def _url(address: str, database: str) -> str:
+    return f"postgresql://{SUPERUSER}@{address}/{database}"
+
+
+def _execute(address: str, statement: str) -> None:
+    with closing(mynode.connect(address, autocommit=True)) as connection:
+        connection.cursor().execute(statement)
 
 
 def _wait_until_it_answers(process: subprocess.Popen[bytes], address: str, log: Path) -> None:

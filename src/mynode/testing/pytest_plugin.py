@@ -1,7 +1,7 @@
-"""The pytest fixture `mynode_database`: an empty database for each test.
+"""The pytest fixtures: `mynode_database`, an empty node for each test, and `mynode_url`, a copy of a template.
 
 pytest loads this module in every test run where MyNode is installed. So that this costs nothing, the module imports
-MyNode only when a test uses the fixture.
+MyNode only when a test uses a fixture.
 """
 
 from __future__ import annotations
@@ -26,3 +26,31 @@ def _mynode_nodes(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Callable
 def mynode_database(_mynode_nodes: Callable[[], str]) -> str:
     """`HOST:PORT` of a new node, which has nothing of earlier tests, for `mynode.connect` and all other clients."""
     return _mynode_nodes()
+
+
+@pytest.fixture(scope="session")
+def _mynode_node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    from mynode.base.process.platforms import require_posix
+
+    require_posix("the fixtures mynode_template and mynode_url")
+    from mynode.testing.database import running_node
+
+    with running_node(tmp_path_factory.mktemp("mynode")) as address:
+        yield address
+
+
+@pytest.fixture(scope="session")
+def mynode_template(_mynode_node: str) -> str:
+    """The URL of the database that `mynode_url` copies. Override this fixture to run migrations on it, once."""
+    from mynode.testing.database import new_template
+
+    return new_template(_mynode_node)
+
+
+@pytest.fixture
+def mynode_url(_mynode_node: str, mynode_template: object) -> Iterator[str]:
+    """The `postgresql://` URL of a fresh copy of `mynode_template`, for any driver. It is dropped after the test."""
+    from mynode.testing.database import copy_of_template
+
+    with copy_of_template(_mynode_node) as url:
+        yield url

@@ -183,12 +183,12 @@ class _Reader:
         self.temporary: set[bytes] = set()
 
     def schema(self, schema: Schema) -> None:
-        self.provides[self._named("schema", schema.name)] = self.provides[_object("oid", schema.oid)] = {schema.id}
+        self.provides[self._named("schema", schema.name)] = self.provides[self._numbered(schema.oid)] = {schema.id}
         self.is_temporary = is_temporary(schema.name)
         self.access(schema)
         for each in schema.types:
             numbers = each.oid, each.array_oid
-            for name in (self._named("name", schema.name, each.name), *(_object("oid", oid) for oid in numbers)):
+            for name in (self._named("name", schema.name, each.name), *(self._numbered(oid) for oid in numbers)):
                 self.provides[name] = {each}
             self._role(each.owner)
             self._user_type(each)
@@ -197,7 +197,7 @@ class _Reader:
     def relation(self, relation: Table | View | Sequence) -> None:
         self._in_schema(relation)
         facts = self.provides[self._relation(relation.key)] = {type(relation)}
-        self.provides[_object("oid", relation.oid)] = facts
+        self.provides[self._numbered(relation.oid)] = facts
         self._definitions(relation)
         if isinstance(relation, Sequence):
             facts.add(relation.copy)
@@ -225,7 +225,7 @@ class _Reader:
         for index in table.indexes:
             if index.is_unique:
                 facts.add(index.id)
-            self.provides[self._named("name", table.schema, index.name)] = self.provides[_object("oid", index.oid)] = (
+            self.provides[self._named("name", table.schema, index.name)] = self.provides[self._numbered(index.oid)] = (
                 set()
             )
         self.uses.update(self._relation(foreign_key.table) for foreign_key in table.foreign_keys)
@@ -233,7 +233,7 @@ class _Reader:
             self._role(role)
 
     def additions(self, additions: Additions) -> None:
-        self.provides.update({_object("oid", each.id): set() for each in additions.all()})
+        self.provides.update({self._numbered(each.id): set() for each in additions.all()})
         for each in additions.all():
             self._role(each.owner)
             if each.schema != "pg_catalog":
@@ -245,7 +245,7 @@ class _Reader:
         for part in routine.parts:
             self._oid(FIRST_OID + part)
         facts = (routine.id, routine.parameters, routine.result, routine.returns_set, routine.volatility)
-        for name in (self._named("function", routine.schema, routine.name), _object("oid", routine.oid)):
+        for name in (self._named("function", routine.schema, routine.name), self._numbered(routine.oid)):
             self.provides[name] = {facts}
         for reference in (routine.result, *(parameter.type for parameter in routine.parameters)):
             if isinstance(reference, tuple):
@@ -284,7 +284,10 @@ class _Reader:
 
     def _oid(self, oid: int) -> None:
         if oid >= FIRST_OID:
-            self.uses.add(_object("oid", oid))
+            self.uses.add(self._numbered(oid))
+
+    def _numbered(self, oid: int) -> bytes:
+        return _object("oid", self._database, oid)
 
     def _relation(self, key: RelationKey) -> bytes:
         return self._named("name", schema_of(key), name_of(key))

@@ -48,6 +48,7 @@ from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.binding.system_names import listed_tables
 from mynode.sql.functions.additions import current_additions, schema_prefix, use_additions
 from mynode.sql.functions.formatting import quote_identifier
+from mynode.sql.plan.queries import QueryNode
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import quoted
@@ -109,6 +110,7 @@ class TableNames:
         only_defines: the plan only tells what a stored query means. It never runs, so it needs no policies.
         reader: in a view, the id of the role whose privileges and policies count; None for the current role.
         in_policies: the tables whose policies are being bound.
+        past: see `ParsedStatement`.
         path: the schemas in which names without a schema are looked up.
         used: the tables found, by key. The plan depends on their definitions, even if the optimizer removes a table.
         used_views: the views found, by key.
@@ -126,6 +128,7 @@ class TableNames:
         "needs",
         "notices",
         "only_defines",
+        "past",
         "path",
         "reader",
         "skipping",
@@ -147,6 +150,7 @@ class TableNames:
         self.needs: dict[tuple[int, str, int | None, int | None], Need] = {}
         self.reader: int | None = None
         self.in_policies: tuple[RelationKey, ...] = ()
+        self.past: Callable[..., QueryNode] | None = None
 
     def in_view(self, view: View) -> TableNames:
         """The names for a view's query, which needs the privileges of the view's owner."""

@@ -280,12 +280,12 @@ class _RoleChange:
 
     def _check_unused(self, role: Role) -> None:
         """Raises `DependentObjectsError` if the role has objects or privileges in any database."""
-        uses = list(islice(_uses(self.catalog, role, self._transaction), _MOST_SHOWN))
+        uses = list(islice(uses_of_role(self.catalog, role, self._transaction), _MOST_SHOWN))
         for database in self.catalog.databases.values():
             if database.id != self.catalog.database:
                 pause_if_due()
                 other = Catalog.load(self._transaction.view, database.id)
-                there = islice(_uses(other, role, self._transaction), _MOST_SHOWN)
+                there = islice(uses_of_role(other, role, self._transaction), _MOST_SHOWN)
                 uses += [f"{use} in database {database.name}" for use in there]
         if uses:
             raise DependentObjectsError(
@@ -298,7 +298,8 @@ class _RoleChange:
 _MOST_SHOWN: Final = 20
 
 
-def _uses(catalog: Catalog, role: Role, transaction: Transaction) -> Iterator[str]:
+def uses_of_role(catalog: Catalog, role: Role, transaction: Transaction) -> Iterator[str]:
+    """What keeps the role from being dropped, in the database of this catalog."""
     if catalog.internal_tables:
         yield from large_objects.uses_of_role(catalog, transaction, role)
     for on in objects_in(catalog):

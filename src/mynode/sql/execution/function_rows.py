@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
-from itertools import count, islice, zip_longest
+from itertools import count, zip_longest
 from operator import add
 from typing import TypeAlias
 
-from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base import intake
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import Batches, ExecutionContext
 from mynode.sql.functions.function import Function
@@ -33,11 +33,9 @@ def function_rows(calls: Sequence[_Call], *, is_numbered: bool) -> Batches:
             rows = _rows(first, first_arguments(context), context)
         if is_numbered:
             rows = map(add, rows, zip(count(1)))
-        while batch := list(islice(rows, ROWS_PER_BATCH)):
+        for batch in intake.batches(rows):
             pause_if_due()
             yield batch
-            if len(batch) < ROWS_PER_BATCH:
-                return
 
     return run
 

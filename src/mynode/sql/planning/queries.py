@@ -110,6 +110,8 @@ class QueryPlanner:
 
     def open_query(self, query: ast.Query) -> plan.QueryNode:
         """Like `query`, but leaves open column types (`open_types`) for an enclosing INSERT or UNION to decide."""
+        if query.as_of is not None and (past := self._tables.past) is not None:
+            return past(query, self._parameters, self._ids, self.binder(Scope(), "SELECT"))
         first = len(self._uses.shared)
         return self._uses.with_plans(self.after_with(query.common_tables, query)._body(query), first)
 

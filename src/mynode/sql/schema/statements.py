@@ -112,6 +112,8 @@ class Planner:
                 return self._show_columns(statement.table)
             case ast.ShowIndexes():
                 return self._show_indexes(statement.table)
+        if isinstance(statement, ast.FromPast):
+            raise FeatureNotSupportedError("only a session can read the past", position=statement.as_of.position)
         if isinstance(statement, ast.AccessChange):
             return plan.ChangeAccess(statement)
         if isinstance(statement, (ast.TransactionControl, ast.SessionControl)):

@@ -287,7 +287,7 @@ class Query(Located):
 
     Attributes:
         limit: None for LIMIT ALL. `FETCH FIRST ROW ONLY` is LIMIT 1.
-        as_of: the version or text in AS OF SYSTEM TIME. Only the query of a whole statement has it.
+        as_of: the version or text in AS OF SYSTEM TIME. Only the outermost query has it.
         with_ties: whether `limit` comes from a FETCH ... WITH TIES.
         with_keys: a SELECT gets a last column with the keys of its tables' rows, for WHERE CURRENT OF.
     """

@@ -8,11 +8,19 @@ from mynode.sql.syntax.ast.changes import Delete, Insert, Merge, Update, WithCha
 from mynode.sql.syntax.ast.copying import Copy
 from mynode.sql.syntax.ast.cursors import CloseCursor, DeclareCursor, Fetch
 from mynode.sql.syntax.ast.explain import ExplainOptions
-from mynode.sql.syntax.ast.expressions import Expression, FunctionCall, Identifier, TableName, TypeName
+from mynode.sql.syntax.ast.expressions import (
+    Expression,
+    FunctionCall,
+    Identifier,
+    IntegerLiteral,
+    StringLiteral,
+    TableName,
+    TypeName,
+)
 from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.roles import AccessChange
-from mynode.sql.syntax.ast.schema import SchemaChange
+from mynode.sql.syntax.ast.schema import CreateTableAs, SchemaChange
 
 # --- transactions ---------------------------------------------------------------------------------------------------
 
@@ -112,6 +120,14 @@ class RoutineStatement(Located):
 
 
 DataStatement: TypeAlias = Query | Insert | Update | Delete | Merge | WithChanges
+
+
+class FromPast(Located):
+    """`INSERT … query` or `CREATE TABLE … AS query`, where the query has AS OF SYSTEM TIME."""
+
+    statement: Insert | CreateTableAs
+    as_of: IntegerLiteral | StringLiteral
+    position: int
 
 
 class Explain(Located):
@@ -271,10 +287,19 @@ class DatabaseOption(Located):
 
 
 class CreateDatabase(Located):
-    """`CREATE DATABASE name [options]`."""
+    """`CREATE DATABASE name [options]`. The option TEMPLATE can be followed by AS OF SYSTEM TIME."""
 
     name: str
     options: tuple[DatabaseOption, ...]
+    position: int
+    as_of: IntegerLiteral | StringLiteral | None = None
+
+
+class RenameDatabase(Located):
+    """`ALTER DATABASE name RENAME TO new_name`."""
+
+    name: str
+    new_name: str
     position: int
 
 
@@ -295,7 +320,7 @@ class DropDatabase(Located):
     position: int
 
 
-DatabaseControl: TypeAlias = CreateDatabase | AlterDatabase | DropDatabase
+DatabaseControl: TypeAlias = CreateDatabase | AlterDatabase | RenameDatabase | DropDatabase
 CursorControl: TypeAlias = DeclareCursor | Fetch | CloseCursor
 StateControl: TypeAlias = (
     Prepare
@@ -375,6 +400,7 @@ Statement: TypeAlias = (
     | SchemaChange
     | TransactionControl
     | Explain
+    | FromPast
     | SessionControl
     | ShowTables
     | ShowColumns

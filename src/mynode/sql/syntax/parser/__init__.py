@@ -70,11 +70,24 @@ def parse(text: str, *, is_stored: bool = False) -> ast.Statement:
         raise cursor.error(END)
     if cursor.into is not None:
         statement = _into_table(statement, *cursor.into)
-    if cursor.as_of is None:
-        return statement
-    if not isinstance(statement, ast.Query):
-        raise FeatureNotSupportedError("AS OF SYSTEM TIME is for queries only", position=cursor.as_of.position)
-    return replace(statement, as_of=cursor.as_of)
+    return statement if cursor.as_of is None else _as_of(statement, cursor.as_of)
+
+
+def _as_of(statement: ast.Statement, when: ast.IntegerLiteral | ast.StringLiteral) -> ast.Statement:
+    match statement:
+        case ast.Query() | ast.CreateDatabase():
+            return replace(statement, as_of=when)
+        case ast.CreateTableAs(query=query):
+            return ast.FromPast(replace(statement, query=replace(query, as_of=when)), when, statement.position)
+        case ast.Insert(source=ast.Query() as query, on_conflict=clause, returning=items, common_tables=()) if all(
+            when.position < later.position for later in (clause, *items) if later is not None
+        ):
+            return ast.FromPast(replace(statement, source=replace(query, as_of=when)), when, statement.position)
+    raise FeatureNotSupportedError(
+        "AS OF SYSTEM TIME is for queries only",
+        position=when.position,
+        hint="The query can be that of CREATE TABLE AS, or of an INSERT that does not begin with WITH.",
+    )
 
 
 def _into_table(statement: ast.Statement, select_position: int, table: ast.TableName) -> ast.CreateTableAs:

@@ -1,4 +1,4 @@
-"""CREATE DATABASE, DROP DATABASE, and the options of ALTER DATABASE."""
+"""CREATE DATABASE, DROP DATABASE, and ALTER DATABASE with options or RENAME."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ from typing import Final
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.queries import parse_as_of
 from mynode.sql.syntax.tokens import END
 
 _CHANGEABLE: Final = ("allow_connections", "connection_limit", "is_template", "tablespace")
@@ -25,12 +26,15 @@ def parse_create_database(cursor: Cursor, position: int) -> ast.CreateDatabase:
 
 
 def at_database_options(cursor: Cursor) -> bool:
-    """Whether options follow the name in ALTER DATABASE."""
-    return cursor.symbol == "WITH" or cursor.token.value in ("connection", *_CHANGEABLE)
+    """Whether options or RENAME follow the name in ALTER DATABASE."""
+    return cursor.symbol in ("WITH", "RENAME") or cursor.token.value in ("connection", *_CHANGEABLE)
 
 
-def parse_alter_database(cursor: Cursor, name: str, position: int) -> ast.AlterDatabase:
-    """`[WITH] option [=] value ...` after ALTER DATABASE and the name."""
+def parse_alter_database(cursor: Cursor, name: str, position: int) -> ast.AlterDatabase | ast.RenameDatabase:
+    """`[WITH] option [=] value ...` or `RENAME TO name` after ALTER DATABASE and the name."""
+    if cursor.accept("RENAME"):
+        cursor.expect("TO")
+        return ast.RenameDatabase(name, cursor.name("a database name").value, position)
     return ast.AlterDatabase(name, _parse_options(cursor, _CHANGEABLE), position)
 
 
@@ -51,6 +55,8 @@ def _parse_options(cursor: Cursor, known: tuple[str, ...]) -> tuple[ast.Database
         position = cursor.token.position
         value = None if cursor.accept("DEFAULT") else sign + cursor.advance().value
         options[name] = ast.DatabaseOption(name, value, position)
+        if name == "template" and cursor.symbol == "AS":
+            parse_as_of(cursor)
     return tuple(options.values())
 
 

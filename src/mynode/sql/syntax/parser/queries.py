@@ -301,7 +301,7 @@ def _parse_select(cursor: Cursor) -> ast.Select:
         _parse_into(cursor, position)
     sources = parse_sources(cursor) if cursor.accept("FROM") else ()
     if cursor.symbol == "AS":
-        _parse_as_of(cursor)
+        parse_as_of(cursor)
     where = parse_expression(cursor) if cursor.accept("WHERE") else None
     is_one_group = once = False
     group_by: tuple[ast.Expression, ...] = ()
@@ -355,7 +355,7 @@ def _parse_distinct_on(cursor: Cursor) -> tuple[ast.Expression, ...]:
     return parse_list(cursor, parse_expression)
 
 
-def _parse_as_of(cursor: Cursor) -> None:
+def parse_as_of(cursor: Cursor) -> None:
     """`AS OF SYSTEM TIME {version | 'time' | '-interval'}`. It applies to the whole statement, even in a sub-query."""
     position = cursor.advance().position
     for word in ("of", "system", "time"):

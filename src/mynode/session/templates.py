@@ -1,0 +1,131 @@
+"""The template of CREATE DATABASE: who may copy it, as of when, and what the copy needs beyond its own records.
+
+A copy of the past has the privileges and policies of the past. So that nobody regains a lost right, only a superuser
+can make one, or a role that owns the database and all its relations and routines, both then and now.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from functools import partial
+from itertools import chain
+
+from mynode.base.frozen import Frozen
+from mynode.base.sql_errors import DependentObjectsError, InsufficientPrivilegeError, InvalidParameterValueError
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.catalog import Catalog, put_role, roles
+from mynode.relation.counter_records import Numbering, SequenceState, counter_key
+from mynode.relation.database_copy import copy_database
+from mynode.relation.database_names import is_alias
+from mynode.relation.databases import create_database, find_database, is_empty
+from mynode.relation.definitions import Record
+from mynode.relation.names import is_temporary
+from mynode.relation.roles import OWNERSHIP, Role
+from mynode.relation.schema import Database, Sequence
+from mynode.session.api import Notice
+from mynode.session.as_of import view_as_of
+from mynode.sql.binding.privileges import current_role, has_privilege
+from mynode.sql.cascade import dependents_outside
+from mynode.sql.ddl.role_changes import uses_of_role
+from mynode.sql.execution.context import ExecutionContext
+from mynode.sql.syntax import ast
+
+
+class Template(Frozen):
+    """A database as a view has it. An alias stands for an empty one, which has no catalog."""
+
+    view: ReadView
+    catalog: Catalog | None
+    is_past: bool
+
+    @classmethod
+    def named(
+        cls, name: str, when: ast.IntegerLiteral | ast.StringLiteral | None, context: ExecutionContext
+    ) -> Template:
+        """The database that had the name at that time. Raises an `SqlError` if the current role cannot copy it."""
+        view, today = context.transaction.view, context.unrecorded_catalog()
+        if when is not None:
+            view = view_as_of(view, when, context.present())
+        number = find_database(Transaction(view, record_reads=False), name)
+        if is_alias(name, number):
+            return cls(view, None, is_past=False)
+        template, role = cls(view, Catalog.load(view, number), when is not None), current_role(today)
+        if role.is_superuser:
+            return template
+        if template.catalog is not None and template.is_past:
+            is_there = any(each.id == number for each in today.databases.values())
+            _check_owns_all(role, today, template.catalog)
+            if is_there:
+                _check_owns_all(role, today, Catalog.load(context.transaction.view, number))
+        elif not (template.database.is_template or has_privilege(today, role, template.database, OWNERSHIP)):
+            raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')
+        return template
+
+    @property
+    def database(self) -> Database:
+        """Its options."""
+        return Database() if self.catalog is None else self.catalog.here
+
+    def copy(self, draft: Database, context: ExecutionContext) -> tuple[Notice, ...]:
+        """Create the database of the draft as a copy. Raises an `SqlError`."""
+        transaction, catalog = context.transaction, self.catalog
+        target = create_database(transaction, replace(draft, default_grants=self.database.default_grants))
+        if catalog is None or is_empty(catalog):
+            return ()
+        if draft.locale.rules != self.database.locale.rules:
+            raise InvalidParameterValueError(
+                f'the new locale is incompatible with that of the template database "{self.database.name}"',
+                hint="Use the same locale as in the template database, or use template0 as template.",
+            )
+        _check_needs_nothing_temporary(catalog)
+        notices = self._restore_roles(catalog, context) if self.is_past else ()
+        copy_database(transaction, self.view, catalog, target, partial(self._state_of, context))
+        return notices
+
+    def _state_of(self, context: ExecutionContext, sequence: Sequence) -> SequenceState:
+        """A counter's record is ahead of the numbers in use. Only the leader knows by how much, and only of today's."""
+        numbering = Numbering.of(sequence)
+        stored, unused = numbering.state_in(self.view.get(counter_key(sequence.counter))), numbering.state_in(None)
+        if self.is_past or stored == unused:
+            return stored
+        exact = context.numbers.state(sequence, context.transaction)
+        return stored if exact == unused else exact  # The counter may have been dropped since the view.
+
+    def _restore_roles(self, catalog: Catalog, context: ExecutionContext) -> tuple[Notice, ...]:
+        """Bring back the dropped roles that have objects or privileges in the copy, without any right of their own."""
+        today, notices = context.unrecorded_catalog(), []
+        ids, past = {role.id for role in today.roles.values()}, Transaction(self.view, record_reads=False)
+        for old in catalog.roles.values():
+            if old.id in ids or (use := next(uses_of_role(catalog, old, past), None)) is None:
+                continue
+            if not current_role(today).is_superuser:
+                raise InsufficientPrivilegeError(
+                    f'only a superuser can copy a database that needs the dropped role "{old.name}"', detail=use
+                )
+            name = f"dropped_{old.id}" if old.name in roles(context.transaction) else old.name
+            put_role(context.transaction, Role(old.id, name))
+            notices.append(Notice(f'the dropped role "{old.name}" exists again as "{name}", without login: {use}'))
+        return tuple(notices)
+
+
+def _check_needs_nothing_temporary(catalog: Catalog) -> None:
+    temporary: list[Record] = [each for each in catalog.schemas.values() if is_temporary(each.name)]
+    temporary += [each for each in (*catalog.relations(), *catalog.routines.values()) if is_temporary(each.schema)]
+    for dependent, needed in dependents_outside(temporary, catalog):
+        raise DependentObjectsError(
+            f'cannot copy database "{catalog.database_name}" because {dependent} depends on a temporary object',
+            detail=f"It depends on {needed}.",
+        )
+
+
+def _check_owns_all(role: Role, today: Catalog, catalog: Catalog) -> None:
+    """A sequence that belongs to a table has the owner of that."""
+    sequences = (each for each in catalog.sequences.values() if each.belongs_to is None)
+    relations = chain(catalog.tables.values(), catalog.internal_tables.values(), catalog.views.values(), sequences)
+    for each in (catalog.here, *relations, *catalog.routines.values()):
+        if not has_privilege(today, role, each, OWNERSHIP):
+            raise InsufficientPrivilegeError(
+                f'permission denied to copy the past of database "{catalog.database_name}"',
+                detail=f'This needs a superuser, or the owner of everything in it, such as "{each.name}".',
+            )
