@@ -11,6 +11,7 @@
 |        |         | replicas in the configuration (`raft.membership`)                                            |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
+|        |         | subscriptions and their progress                                                             |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.

@@ -8,6 +8,7 @@
 | 01 "g" role id (8) database id (8)         | stored defaults of settings, `defaults`     |
 | 01 "l"                                     | empty; see `upgrade.isolation_levels`       |
 | 01 "v"                                     | the version, `mvcc.cluster_version`         |
+| 01 "w" database id (4) name                | a subscription, `subscriptions`             |
 | 01 "e"                                     | the database's `extensions.Additions`       |
 | 01 "f" id (4 bytes)                        | a function's record, `routines`             |
 | 01 "n"                                     | the next table or index id, msgpack integer |
@@ -61,6 +62,7 @@ LEVELS_EXPECTED: Final = CATALOG + b"l"
 ACCESS_CHANGED: Final = CATALOG + b"p"
 ROLES: Final = CATALOG + b"r"
 ROLES_END: Final = CATALOG + b"s"
+SUBSCRIPTIONS: Final = CATALOG + b"w"
 SCHEMA_LOCKS: Final = CATALOG + b"~"
 """No record has this prefix. It is for locks on the objects in the catalog."""
 _CHANGED: Final = b"c"
@@ -94,6 +96,7 @@ class RecordKind(Enum):
     ROLE = b"r"
     SCHEMA = b"s"
     RELATION = b"t"
+    SUBSCRIPTION = b"w"
     MARK = b"c"
 
 

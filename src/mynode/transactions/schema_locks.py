@@ -54,6 +54,7 @@ from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
 from mynode.relation.routines import Routine, decode_routine
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, UserType, View
 from mynode.values.types import SqlType
+lazy from mynode.relation.subscriptions import decode_subscription
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 """The key of a record, its old value and its new value."""
@@ -155,6 +156,9 @@ def _record(key: bytes, value: bytes | None) -> _Record:
         reader.provides[_object("database", number)] = set()
     elif kind is RecordKind.ROLE:
         reader.provides[_object("role", decode_role(value).id)] = set()
+    elif kind is RecordKind.SUBSCRIPTION:
+        subscription = decode_subscription(value)
+        reader.uses |= {_object("role", subscription.owner), _object("database", subscription.database)}
     elif kind is RecordKind.DEFAULTS:
         for scope in decode_defaults({key: value}):
             reader.uses |= {_object("role", scope.role), _object("database", scope.database)}
