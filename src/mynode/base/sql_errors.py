@@ -579,6 +579,26 @@ class InvalidJsonSubscriptError(JsonPathError):
     sqlstate = "22033"
 
 
+class InvalidJsonModifierError(JsonPathError):
+    sqlstate = "22023"
+
+
+class SeveralJsonItemsError(JsonPathError):
+    sqlstate = "22034"
+
+
+class NoJsonItemError(JsonPathError):
+    sqlstate = "22035"
+
+
+class JsonScalarRequiredError(JsonPathError):
+    sqlstate = "2203F"
+
+
+class DuplicateJsonKeyError(SqlError):
+    sqlstate = "22030"
+
+
 class NonNumericJsonItemError(JsonPathError):
     sqlstate = "22036"
 

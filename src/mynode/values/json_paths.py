@@ -10,6 +10,7 @@ A JSONPATH value is a text in PostgreSQL's canonical form. `parsed` caches recen
 from __future__ import annotations
 
 import re
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import lru_cache
 from typing import Final, NamedTuple
@@ -30,11 +31,19 @@ from mynode.values.regex.tokens import Options
 
 LAST: Final = -1
 """The level `last` in `**{2 to last}`."""
-METHODS: Final = frozenset(("abs", "size", "type", "floor", "double", "ceiling", "keyvalue", "datetime"))
+_MOST_ARGUMENTS: Final = {
+    **dict.fromkeys(("abs", "size", "type", "floor", "double", "ceiling", "keyvalue", "datetime"), 0),
+    **dict.fromkeys(("bigint", "boolean", "date", "integer", "number", "string"), 0),
+    **dict.fromkeys(("time", "time_tz", "timestamp", "timestamp_tz"), 1),
+    "decimal": 2,
+}
+"""How many integers each method can take."""
+METHODS: Final = frozenset(_MOST_ARGUMENTS)
 _COMPARISONS: Final = frozenset(("==", "!=", "<", "<=", ">", ">="))
 _MOST_NODES: Final = 500
 """The maximum number of nodes in a path. Nodes can nest, so this must stay below Python's recursion limit."""
 _KEPT: Final = 256
+_LONGEST_ARGUMENT: Final = 100
 
 _POWERS: Final = {"||": 0, "&&": 1, **dict.fromkeys((*_COMPARISONS, "starts with"), 2)} | {
     **dict.fromkeys("+-", 3),
@@ -56,6 +65,7 @@ class Node(Frozen):
         flags: the flags of `like_regex`.
         levels: the first and the last level of `**`.
         steps: what is applied to the value.
+        arguments: the precision and the scale in a call of a method.
     """
 
     kind: str
@@ -64,6 +74,14 @@ class Node(Frozen):
     flags: str = ""
     levels: tuple[int, int] = (0, LAST)
     steps: tuple[Node, ...] = ()
+    arguments: tuple[int, ...] = ()
+
+    def walk(self) -> Iterator[Node]:
+        """This node and all below it."""
+        waiting = [self]
+        while waiting:
+            yield (node := waiting.pop())
+            waiting += (*node.operands, *node.steps)
 
     @property
     def is_predicate(self) -> bool:
@@ -89,7 +107,11 @@ class JsonPath(NamedTuple):
 
 _SPECIAL: Final = r"?%$.\[\]{}()|&!=<>@#,*:\-+/"
 _ESCAPE: Final = r"\\(?:u\{[0-9a-fA-F]*+\}|(?s:.))"
-_NUMBER: Final = r"(?:(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]*+)?)|\.[0-9]++)(?>(?:[eE][-+]?[0-9]++)?)"
+_DIGITS: Final = "[0-9](?:_?[0-9])*+"
+_NUMBER: Final = (
+    r"0[xX][0-9a-fA-F](?:_?[0-9a-fA-F])*+|0[oO][0-7](?:_?[0-7])*+|0[bB][01](?:_?[01])*+|"
+    rf"(?:(?:0|(?=[1-9]){_DIGITS})(?:\.(?:{_DIGITS})?+)?+|\.{_DIGITS})(?:[eE][-+]?{_DIGITS})?+"
+)
 _TOKEN: Final = re.compile(
     rf'(?P<number>{_NUMBER})(?P<junk>[^\s"{_SPECIAL}])?|'
     rf'(?P<variable>\$)?(?:"(?P<quoted>(?>(?:[^"\\]++|{_ESCAPE})*))"|(?P<name>(?>(?:[^\s"\\{_SPECIAL}]|{_ESCAPE})+)))|'
@@ -401,8 +423,14 @@ class _Parser:
         if token.kind != "name" or method not in METHODS or not self._symbol("("):
             return Node("key", text=token.text)
         template = self._string() if method == "datetime" and self._token.kind == "quoted" else None
+        arguments: list[int] = []
+        while len(arguments) < _MOST_ARGUMENTS[method] and (
+            self._symbol(",") if arguments else self._token.text != ")"
+        ):
+            sign = self._symbol("+", "-") if method == "decimal" else ""
+            arguments.append(int(f"{sign}{self._integer(_LONGEST_ARGUMENT)}"))
         self._expect(")")
-        return Node(method, text=template)
+        return Node(method, text=template, arguments=tuple(arguments))
 
     def _levels(self) -> tuple[int, int]:
         if not self._symbol("{"):
@@ -413,10 +441,11 @@ class _Parser:
         return first, last
 
     def _level(self) -> int:
-        if self._word("last"):
-            return LAST
+        return LAST if self._word("last") else self._integer(9)
+
+    def _integer(self, most_digits: int) -> int:
         token = self._token
-        if token.kind != "number" or not token.text.isdecimal() or len(token.text) > 9:
+        if token.kind != "number" or not token.text.replace("_", "").isdecimal() or len(token.text) > most_digits:
             raise self._error()
         self._cursor += 1
         return int(token.text)
@@ -493,4 +522,4 @@ def _written_step(step: Node) -> str:
             return f".**{{{first_level}{'' if first_level == last_level else f' to {last_level}'}}}"
         case ".*" | "[*]":
             return step.kind
-    return f".{step.kind}({'' if step.text is None else quoted(step.text)})"
+    return f".{step.kind}({','.join(map(str, step.arguments)) if step.text is None else quoted(step.text)})"

@@ -31,6 +31,7 @@ from mynode.values.casts import CastLevel
 from mynode.values.types import ANY, BYTEA, CIDR, INET, INTEGER, JSON, JSONB, TEXT, UNKNOWN, record_of
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.sql_json import api as sql_json
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder
@@ -77,6 +78,8 @@ def aggregate_call(
 
     Raises `UndefinedFunctionError`, `DatatypeMismatchError` or `InvalidColumnReferenceError`.
     """
+    if node.json is not None:
+        return sql_json.bind_aggregate(calls, node, arguments, order, filter_)
     keys = sort_keys(node, order)
     if _may_be_own(node) and (own := routines.bind_aggregate(node, arguments, calls)):
         row = Call(row_function(record_of(tuple(("", value.type) for value in own[1]))), tuple(own[1]))

@@ -142,6 +142,7 @@ from mynode.values.types import (
 )
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.sql_json import api as sql_json
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
@@ -676,6 +677,9 @@ class Binder:
         return element_or_slice(self._calls, self.bind(node.array), node, bounds)
 
     def _call(self, node: ast.FunctionCall) -> Expression:
+        if node.json is not None and not is_aggregate(node.name) and node.over is None:
+            check_clauses(node)
+            return sql_json.bind_call(self, self._calls, node)
         kind = self._kind_of(node)
         if kind == "function":
             check_clauses(node)
@@ -757,6 +761,8 @@ class Binder:
 
     def plain_call(self, node: ast.FunctionCall, *, in_from: bool = True) -> Call:
         """The call of a function that is not an aggregate. It can also return rows."""
+        if node.json is not None:
+            return sql_json.bind_table(self, self._calls, node)
         if any(map(self.is_for_output, node.arguments)):
             node = replace(node, arguments=tuple(filterfalse(self.is_for_output, node.arguments)))
         if in_from and _may_be_routine(node):

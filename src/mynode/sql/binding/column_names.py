@@ -55,7 +55,7 @@ def _own_name(expression: ast.Expression | None) -> str | None:
     match expression:
         case ast.ColumnReference():
             return expression.column
-        case ast.FunctionCall():
+        case ast.FunctionCall() if expression.name != ast.IS_JSON:
             return expression.name
         case ast.Cast() | ast.Collate():
             return _own_name(expression.operand)

@@ -81,6 +81,7 @@ from mynode.values.types import (
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.planning import definitions
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.sql_json import api as sql_json
 
 NEW_LINE: Final = "\0"
 """A line break of the layout, as opposed to one in a constant. The spaces before it are removed at the end."""
@@ -266,6 +267,8 @@ class ExpressionPrinter:
             case ast.Collate(operand, name):
                 shown = _collation_text(name)
                 return self._enclosed(f"{self._inner(self.piece(operand))} COLLATE {shown}", Shape.OPERATOR)
+            case ast.FunctionCall(ast.IS_JSON, (operand,), json=ast.JsonClauses() as clauses):
+                return self._enclosed(f"{self._inner(self.piece(operand))} {sql_json.test_text(clauses)}", Shape.TEST)
             case ast.FunctionCall():
                 return Piece(self.call(node))
             case ast.RowValue(entries):
@@ -543,6 +546,8 @@ class ExpressionPrinter:
 
     def call(self, node: ast.FunctionCall) -> str:
         """A call of a function or an aggregate."""
+        if node.json is not None:
+            return sql_json.call_text(self, node) + self._filter_and_window(node)
         special = None if node.schema else self._call_with_words(node)
         if special is not None:
             return special
@@ -560,7 +565,10 @@ class ExpressionPrinter:
         if node.order_by:
             order = self.order(node.order_by, partial(self._key_in_call, node))
             text += f"{') WITHIN GROUP (' if node.within_group else ' '}ORDER BY {order}"
-        text += ")" if node.filter is None else f") FILTER (WHERE {self.piece(node.filter).text})"
+        return f"{text}){self._filter_and_window(node)}"
+
+    def _filter_and_window(self, node: ast.FunctionCall) -> str:
+        text = "" if node.filter is None else f" FILTER (WHERE {self.piece(node.filter).text})"
         if isinstance(node.over, ast.Identifier):
             return f"{text} OVER {quote_identifier(node.over.name)}"
         return text if node.over is None else f"{text} OVER {self.window(node.over)}"

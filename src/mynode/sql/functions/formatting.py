@@ -11,7 +11,7 @@ from mynode.base.sql_errors import InvalidParameterValueError, NullValueNotAllow
 from mynode.base.text_cache import text_cache
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.strings import concatenate, pad_left, pad_right, replace
-from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, RESERVED, words
+from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, JSON_CONSTRUCTS, RESERVED, words
 from mynode.values.portions import join, joined, portions
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import ANY, INTEGER, TEXT, Value
@@ -21,6 +21,7 @@ _QUOTED_WORDS: Final = (
     RESERVED
     | FUNCTION_ONLY
     | COLUMN_ONLY
+    | JSON_CONSTRUCTS
     | words(
         """
     BIGINT BIT BOOLEAN CHAR CHARACTER COALESCE DEC DECIMAL EXTRACT FLOAT GREATEST GROUPING INOUT INT INTEGER LEAST

@@ -9,7 +9,7 @@ from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import InvalidParameterValueError, SingletonJsonItemRequiredError, StatementTooComplexError
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_searches import SUPPRESSED, Items, PathCompiler, Scope, Search
+from mynode.sql.functions.json_searches import SUPPRESSED, Item, Items, PathCompiler, Scope, Search
 from mynode.sql.functions.json_times import time_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Jsonb
@@ -33,26 +33,43 @@ def _compiled(path: str, in_zone: bool) -> _Compiled:
     return _Compiled(items := compiler.items(root), compiler.exists(items))
 
 
-def _scope(document: Jsonb, variables: Jsonb) -> Scope:
+def _search(document: Jsonb, variables: Jsonb) -> Search:
     if variables.text[0] != "{":
         raise InvalidParameterValueError(
             '"vars" argument is not an object',
             detail='Jsonpath parameters should be encoded as key-value pairs of "vars" object.',
         )
-    return Scope(Search(document.text, variables.text), document.text)
+    return Search(document.text, variables.text)
+
+
+def item_text(item: Item) -> str:
+    """The item as JSON."""
+    return item if isinstance(item, str) else quoted(time_text(item))
+
+
+def path_items(search: Search, path: str, *, in_zone: bool = True) -> Iterator[Item]:
+    """The items that the path finds. Raises `SqlError`."""
+    try:
+        yield from _compiled(path, in_zone).items(Scope(search, search.document))
+    except RecursionError:
+        raise StatementTooComplexError("stack depth limit exceeded") from None
+
+
+def path_exists(search: Search, path: str, *, in_zone: bool = True) -> bool:
+    """Whether the path finds an item. Raises `SqlError`."""
+    try:
+        return _compiled(path, in_zone).exists(Scope(search, search.document))
+    except RecursionError:
+        raise StatementTooComplexError("stack depth limit exceeded") from None
 
 
 def _found(document: Jsonb, path: str, variables: Jsonb, *, silent: bool, in_zone: bool) -> Iterator[str]:
     """The texts of the items that the path finds. With `silent`, an error just ends the search."""
-    scope = _scope(document, variables)
     try:
-        for item in _compiled(path, in_zone).items(scope):
-            yield item if isinstance(item, str) else quoted(time_text(item))
+        yield from map(item_text, path_items(_search(document, variables), path, in_zone=in_zone))
     except SUPPRESSED:
         if not silent:
             raise
-    except RecursionError:
-        raise StatementTooComplexError("stack depth limit exceeded") from None
 
 
 def _first_two(found: Iterator[str]) -> list[str]:
@@ -85,15 +102,12 @@ def _array(
 def _exists(
     document: Jsonb, path: str, variables: Jsonb = _NO_VARIABLES, silent: bool = False, *, in_zone: bool
 ) -> bool | None:
-    scope = _scope(document, variables)
     try:
-        return _compiled(path, in_zone).exists(scope)
+        return path_exists(_search(document, variables), path, in_zone=in_zone)
     except SUPPRESSED:
         if not silent:
             raise
         return None
-    except RecursionError:
-        raise StatementTooComplexError("stack depth limit exceeded") from None
 
 
 def _match(

@@ -81,11 +81,11 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
 
 @lru_cache(1_024)
 def _readers(columns: _Columns) -> tuple[tuple[str, ...], tuple[_Reader, ...]]:
-    return tuple(column for column, _ in columns), tuple(_reader(type_) for _, type_ in columns)
+    return tuple(column for column, _ in columns), tuple(reader(type_) for _, type_ in columns)
 
 
 @lru_cache(1_024)
-def _reader(type_: SqlType) -> _Reader:
+def reader(type_: SqlType) -> _Reader:
     """From a part of a document to a value of the type. Raises the errors of `parse_text` and of its modifiers."""
     if type_ in (JSON, JSONB):
         make: _Reader = Json if type_ is JSON else Jsonb.parse
@@ -99,21 +99,21 @@ def _reader(type_: SqlType) -> _Reader:
         if type_.fields and part[0] == "{":
             return _record("populate_composite", type_.fields, None, Json(part))
         if type_.element is not None and part[0] != '"':
-            return _array(part, type_.element)
+            return array_from(part, type_.element)
         value = parse(as_text(part) or "")
         return value if restrict is None else restrict(value)
 
     return read
 
 
-def _array(part: str, element: SqlType) -> Value:
+def array_from(part: str, element: SqlType) -> Value:
     """An array with one dimension for each level of arrays in the document."""
     if part[0] != "[":
         raise InvalidTextRepresentationError("expected JSON array")
     parts = list(elements(part))
     if not any(each[0] == "[" for each in parts):
-        return tuple(map(_reader(element), parts))
-    rows = [_array(each, element) for each in parts]
+        return tuple(map(reader(element), parts))
+    rows = [array_from(each, element) for each in parts]
     if len({_shape(row) for row in rows}) > 1:
         raise InvalidTextRepresentationError(
             "malformed JSON array",

@@ -13,9 +13,8 @@ array, a step for arrays takes other items as arrays of one element, and parts t
 
 from __future__ import annotations
 
-import math
 import operator
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from decimal import ROUND_CEILING, ROUND_DOWN, ROUND_FLOOR, Decimal
 from functools import partial
@@ -31,7 +30,9 @@ from mynode.base.sql_errors import (
     DivisionByZeroError,
     InvalidDatetimeError,
     InvalidJsonDatetimeError,
+    InvalidJsonModifierError,
     InvalidJsonSubscriptError,
+    InvalidParameterValueError,
     InvalidTextRepresentationError,
     InvalidTimeZoneOffsetError,
     JsonArrayNotFoundError,
@@ -46,9 +47,17 @@ from mynode.base.sql_errors import (
 )
 from mynode.sql.functions import numeric
 from mynode.sql.functions.json_reading import all_elements, member
-from mynode.sql.functions.json_times import TimeItem, order_of_times, read_time, time_type
+from mynode.sql.functions.json_times import (
+    CONVERSIONS,
+    TimeItem,
+    converted_time,
+    order_of_times,
+    read_time,
+    time_text,
+    time_type,
+)
 from mynode.sql.functions.regular_expressions import matches_with
-from mynode.values.json_paths import LAST, Node
+from mynode.values.json_paths import LAST, METHODS, Node
 from mynode.values.json_texts import (
     elements,
     kind_of,
@@ -59,8 +68,9 @@ from mynode.values.json_texts import (
     written_object,
 )
 from mynode.values.numeric import format_numeric, from_float, with_scale
-from mynode.values.text import parse_text
-from mynode.values.types import FLOAT, MAX_INTEGER
+from mynode.values.restrictions import stored_as
+from mynode.values.text import parse_text, shortened
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INTEGER, INTEGERS, MAX_INTEGER, NUMERIC, SqlType, type_named
 
 Item: TypeAlias = str | TimeItem
 """A JSON text, or a time."""
@@ -76,7 +86,7 @@ SUPPRESSED: Final = (
     InvalidTimeZoneOffsetError,
 )
 """An error that makes a predicate unknown, and ends a `silent` query."""
-_UNWRAPPED: Final = frozenset((".*", "?", "abs", "floor", "ceiling", "double", "datetime", "keyvalue"))
+_UNWRAPPED: Final = METHODS - {"size", "type"} | {".*", "?"}
 """The steps that go through the elements of an array in `lax` mode, besides keys."""
 _ARITHMETIC: Final[dict[str, Callable[[Decimal, Decimal], Decimal]]] = {
     "+": numeric.add,
@@ -98,6 +108,7 @@ _COMPARISONS: Final[dict[str, Callable[[Any, Any], bool]]] = {
     ">": operator.gt,
     ">=": operator.ge,
 }
+_NUMBER_TYPES: Final = {"double": FLOAT, "integer": INTEGER, "bigint": BIGINT, "number": NUMERIC, "decimal": NUMERIC}
 _WORDS: Final = {True: "true", False: "false", None: "null"}
 _FIRST_ID: Final = 10_000_000_000
 """PostgreSQL's factor for the identifiers of `.keyvalue()`."""
@@ -105,10 +116,10 @@ _FIRST_ID: Final = 10_000_000_000
 
 @dataclass(slots=True)
 class Search:
-    """One evaluation of a path. `objects` counts those that `.keyvalue()` has seen."""
+    """One evaluation of a path. `variables` can be a JSON text. `objects` counts those that `.keyvalue()` has seen."""
 
     document: str
-    variables: str
+    variables: str | Mapping[str, Item]
     objects: int = 0
 
 
@@ -229,9 +240,16 @@ class PathCompiler(Frozen):
             case "keyvalue":
                 return _pairs
             case "datetime":
-                return lambda item, _: (_time(item, node.text),)
-            case "double":
-                return lambda item, _: (_double(item),)
+                return lambda item, _: (read_time(_time_text(item, node.kind), node.text),)
+            case method if method in CONVERSIONS:
+                convert = partial(converted_time, method, node.arguments, in_zone=self.in_zone)
+                return lambda item, _: (convert(_time_text(item, method)),)
+            case method if method in _NUMBER_TYPES:
+                return lambda item, _: (_as_number(item, method, node.arguments),)
+            case "boolean":
+                return lambda item, _: (_as_boolean(item),)
+            case "string":
+                return lambda item, _: (_as_string(item),)
             case method:
                 return lambda item, _: (_rounded(item, method),)
 
@@ -367,7 +385,8 @@ def _as_elements(item: Item) -> Iterable[Item]:
 
 
 def _variable(name: str, scope: Scope) -> Item:
-    value = member(scope.search.variables, name)
+    variables = scope.search.variables
+    value = member(variables, name) if isinstance(variables, str) else variables.get(name)
     if value is None:
         raise UndefinedObjectError(f'could not find jsonpath variable "{name}"')
     return value
@@ -461,10 +480,10 @@ def _pairs(item: Item, scope: Scope) -> Iterator[Item]:
         yield written_object((("id", identifier), ("key", quoted(key)), ("value", value)))
 
 
-def _time(item: Item, template: str | None) -> Item:
+def _time_text(item: Item, method: str) -> str:
     if (text := _string(item)) is None:
-        raise InvalidJsonDatetimeError("jsonpath item method .datetime() can only be applied to a string")
-    return read_time(text, template)
+        raise InvalidJsonDatetimeError(f"jsonpath item method .{method}() can only be applied to a string")
+    return text
 
 
 def _rounded(item: Item, method: str) -> Item:
@@ -475,26 +494,58 @@ def _rounded(item: Item, method: str) -> Item:
     return format_numeric(_ROUNDED[method](number))
 
 
-def _double(item: Item) -> Item:
-    number = _number(item)
-    if number is not None:
-        if math.isinf(float(number)):
-            raise NonNumericJsonItemError(
-                "numeric argument of jsonpath item method .double() is out of range for type double precision"
-            )
-        return item
-    if (text := _string(item)) is None:
-        raise NonNumericJsonItemError("jsonpath item method .double() can only be applied to a string or numeric value")
+def _not_applicable(method: str, kinds: str) -> NonNumericJsonItemError:
+    return NonNumericJsonItemError(f"jsonpath item method .{method}() can only be applied to a {kinds} value")
+
+
+def _read(text: str, method: str, type_: SqlType) -> Any:
     try:
-        value = parse_text(text, FLOAT)
+        return stored_as(parse_text(text, type_.base), type_.base, type_)
     except InvalidTextRepresentationError, NumericOutOfRangeError:
-        value = math.nan
-    if not isinstance(value, float) or not math.isfinite(value):
         raise NonNumericJsonItemError(
-            "string argument of jsonpath item method .double() is not a valid representation of a double precision "
-            "number"
-        )
-    return format_numeric(from_float(value))
+            f'argument "{shortened(text)}" of jsonpath item method .{method}() is invalid for type {type_.base}'
+        ) from None
+
+
+def _as_number(item: Item, method: str, modifiers: tuple[int, ...]) -> Item:
+    type_, number, text = _NUMBER_TYPES[method], _number(item), _string(item)
+    if modifiers:
+        if max(map(abs, modifiers)) > MAX_INTEGER:
+            raise NonNumericJsonItemError(
+                "argument of jsonpath item method .decimal() is out of range for type integer"
+            )
+        try:
+            type_ = type_named("NUMERIC", modifiers) or type_
+        except InvalidParameterValueError as error:
+            raise InvalidJsonModifierError(error.message) from None
+    if number is not None:
+        text = format_numeric(with_scale(number, 0) if type_ in INTEGERS else number)
+    if text is None:
+        raise _not_applicable(method, "string or numeric")
+    value = _read(text, method, type_)
+    if not Decimal(value).is_finite():
+        raise NonNumericJsonItemError(f"NaN or Infinity is not allowed for jsonpath item method .{method}()")
+    if type_ is FLOAT:
+        return item if number is not None else format_numeric(from_float(value))
+    return format_numeric(Decimal(value))
+
+
+def _as_boolean(item: Item) -> Item:
+    if item in ("true", "false"):
+        return item
+    if _number(item) is not None:
+        return _WORDS[bool(_read(str(item), "boolean", INTEGER))]
+    if (text := _string(item)) is None:
+        raise _not_applicable("boolean", "boolean, string, or numeric")
+    return _WORDS[_read(text, "boolean", BOOLEAN)]
+
+
+def _as_string(item: Item) -> Item:
+    if not isinstance(item, str):
+        return quoted(time_text(item))
+    if item[0] in "[{n":
+        raise _not_applicable("string", "boolean, string, numeric, or datetime")
+    return item if item[0] == '"' else quoted(item)
 
 
 # --- predicates ------------------------------------------------------------------------------------------------------

@@ -6,25 +6,37 @@ Unlike the values of TIMESTAMPTZ and TIMETZ, they keep the time zone in which th
 from __future__ import annotations
 
 import re
-from datetime import date, datetime, time, timedelta, timezone
+from contextlib import suppress
+from datetime import UTC, date, datetime, time, timedelta, timezone
 from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import (
-    DatetimeOverflowError,
     FeatureNotSupportedError,
+    InvalidDatetimeError,
     InvalidJsonDatetimeError,
+    InvalidParameterValueError,
 )
 from mynode.sql.functions.date_reading import read_by_template
-from mynode.values.datetimes import in_session_zone, midnight, since_midnight
-from mynode.values.time_zones import to_moment
+from mynode.values.datetime_texts import parse_timetz
+from mynode.values.datetimes import EPOCH, in_session_zone, midnight, since_midnight
+from mynode.values.time_zones import offset_at, to_local, to_moment
+from mynode.values.types import MAX_FRACTION_DIGITS, MAX_INTEGER
 
 TimeItem: TypeAlias = date | time
 
 _ISO: Final = re.compile(
-    r"(?P<date>\d{4}-\d\d-\d\d)?(?:(?(date)[T ])(?P<time>\d\d:\d\d:\d\d(?:\.\d{1,6})?)"
-    r"(?: ?(?P<sign>[+-])(?P<hours>\d\d?)(?::(?P<minutes>\d\d))?)?)?",
+    r"(?P<date>\d{4}-\d\d?-\d\d?)?(?:(?(date)[T ])(?P<time>\d\d?:\d\d?:\d\d?(?:\.\d{1,6})?)"
+    r"(?: ?(?P<sign>[+-])(?P<hours>\d\d?)(?::(?P<minutes>\d\d))?| ?(?P<zone>[A-Za-z]{1,10}))?)?",
     re.ASCII,
 )
+CONVERSIONS: Final = {
+    "date": ("date", "timestamp", "timestamptz"),
+    "time": ("time", "timetz", "timestamp", "timestamptz"),
+    "time_tz": ("time", "timetz", "timestamptz"),
+    "timestamp": ("date", "timestamp", "timestamptz"),
+    "timestamp_tz": ("date", "timestamp", "timestamptz"),
+}
+"""The methods that convert times, and the types from which they can."""
 _NAMES: Final = {
     "date": "date",
     "time without time zone": "time",
@@ -49,35 +61,76 @@ def time_text(item: TimeItem) -> str:
     return re.sub(r"(\.\d*?)0+(?!\d)", r"\1", text) if "." in text else text
 
 
-def read_time(text: str, template: str | None) -> TimeItem:
+def read_time(text: str, template: str | None, method: str = "datetime") -> TimeItem:
     """What `.datetime(template)` returns for a string. Without a template, the text has the form of ISO 8601.
 
-    Raises `InvalidJsonDatetimeError`, `DatetimeOverflowError`, or the errors of `read_by_template`.
+    Raises `InvalidJsonDatetimeError`, or the errors of `read_by_template`.
     """
     if template is not None:
         return read_by_template(text, template)
     found = _ISO.fullmatch(text)
-    if found is not None and text:
-        try:
+    with suppress(ValueError, InvalidDatetimeError, InvalidParameterValueError):
+        if found is not None and text:
             return _read(found)
-        except ValueError:
-            raise DatetimeOverflowError(f'date/time field value out of range: "{text}"') from None
     raise InvalidJsonDatetimeError(
-        f'datetime format is not recognized: "{text}"',
-        hint="Use a datetime template argument to specify the input data format.",
+        f'{method} format is not recognized: "{text}"',
+        hint="Use a datetime template argument to specify the input data format." if method == "datetime" else None,
     )
 
 
 def _read(found: re.Match[str]) -> TimeItem:
-    if found["time"] is None:
-        return date.fromisoformat(found["date"])
-    zone = None
+    day = date(*map(int, found["date"].split("-"))) if found["date"] else None
+    if found["time"] is None and day is not None:
+        return day
+    offset = None
     if found["sign"]:
-        offset = timedelta(hours=int(found["hours"]), minutes=int(found["minutes"] or 0))
-        zone = timezone(-offset if found["sign"] == "-" else offset)
+        offset = int(f"{found['sign']}1") * timedelta(hours=int(found["hours"]), minutes=int(found["minutes"] or 0))
+    elif found["zone"]:
+        zoned = parse_timetz(f"{day or EPOCH.date()} 00:00 {found['zone']}", None)
+        offset = zoned and zoned.utcoffset()
     seconds, _, fraction = found["time"].partition(".")
-    clock = time.fromisoformat(seconds).replace(microsecond=int(fraction.ljust(6, "0")), tzinfo=zone)
-    return clock if found["date"] is None else datetime.combine(date.fromisoformat(found["date"]), clock)
+    hour, minute, second = map(int, seconds.split(":"))
+    clock = time(hour, minute, second, int(fraction.ljust(6, "0")), None if offset is None else timezone(offset))
+    return clock if day is None else datetime.combine(day, clock)
+
+
+def converted_time(method: str, precision: tuple[int, ...], text: str, *, in_zone: bool) -> TimeItem:
+    """What one of the `CONVERSIONS` returns for a string. See `read_time` and `order_of_times`."""
+    item = read_time(text, None, method)
+    source, target = _NAMES[time_type(item)], method.replace("_", "")
+    if source not in CONVERSIONS[method]:
+        raise InvalidJsonDatetimeError(f'{method} format is not recognized: "{text}"')
+    if precision and precision[0] > MAX_INTEGER:
+        raise InvalidJsonDatetimeError(
+            f"time precision of jsonpath item method .{method}() is out of range for type integer"
+        )
+    if source.endswith("tz") != target.endswith("tz") and not in_zone:
+        raise _needs_zone(source, target)
+    if source != target:
+        item = _in_type(item, target)
+    if not precision or not isinstance(item, (datetime, time)):
+        return item
+    unit = timedelta(microseconds=10 ** max(0, MAX_FRACTION_DIGITS - precision[0]))
+    moment = (item if isinstance(item, datetime) else datetime.combine(EPOCH, item)) + unit // 2
+    moment -= timedelta(microseconds=moment.microsecond) % unit
+    return moment if isinstance(item, datetime) else moment.timetz()
+
+
+def _in_type(item: TimeItem, target: str) -> TimeItem:
+    if isinstance(item, time):
+        return item.replace(tzinfo=None if target == "time" else timezone(in_session_zone(item).offset))
+    moment = _moment(item, zoned=False)
+    local = moment if moment.tzinfo is None else to_local(moment.astimezone(UTC))
+    if target.endswith("tz"):
+        local = local.replace(tzinfo=timezone(offset_at(_moment(item, zoned=True).astimezone(UTC))))
+    return local.date() if target == "date" else local if target.startswith("timestamp") else local.timetz()
+
+
+def _needs_zone(source: str, target: str) -> FeatureNotSupportedError:
+    return FeatureNotSupportedError(
+        f"cannot convert value from {source} to {target} without time zone usage",
+        hint="Use *_tz() function for time zone support.",
+    )
 
 
 def order_of_times(left: TimeItem, right: TimeItem, *, in_zone: bool) -> int | None:
@@ -93,11 +146,7 @@ def order_of_times(left: TimeItem, right: TimeItem, *, in_zone: bool) -> int | N
     types = time_type(left), time_type(right)
     zoned = [type_.endswith("with time zone") for type_ in types]
     if zoned[0] != zoned[1] and not in_zone:
-        source, target = (_NAMES[type_] for type_ in (types if zoned[1] else reversed(types)))
-        raise FeatureNotSupportedError(
-            f"cannot convert value from {source} to {target} without time zone usage",
-            hint="Use *_tz() function for time zone support.",
-        )
+        raise _needs_zone(*(_NAMES[type_] for type_ in (types if zoned[1] else reversed(types))))
     if isinstance(left, time) and isinstance(right, time):
         pair = [_time_key(item, zoned=any(zoned)) for item in (left, right)]
         return (pair[0] > pair[1]) - (pair[0] < pair[1])

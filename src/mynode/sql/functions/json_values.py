@@ -10,14 +10,19 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import datetime
 from decimal import Decimal
 from functools import cache, lru_cache, partial
-from itertools import filterfalse
+from itertools import filterfalse, product
 from operator import attrgetter
 from types import NoneType, UnionType
 from typing import Any, Final, TypeAlias
 
 from mynode.base.limits import MAX_JSON_DEPTH, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
+from mynode.base.sql_errors import (
+    ArraySubscriptError,
+    DuplicateJsonKeyError,
+    InvalidParameterValueError,
+    NullValueNotAllowedError,
+)
 from mynode.sql.functions.arrays import gather
 from mynode.sql.functions.function import Aggregate, Failure, Function
 from mynode.values.arrays import Array, dimensions
@@ -160,9 +165,7 @@ def _object(make: _Make, name: str, *arguments: Any) -> Json:
     for ordinal in range(0, len(arguments), 2):
         key, value = arguments[ordinal : ordinal + 2]
         if key is None and make is Json:
-            raise InvalidParameterValueError(
-                f"argument {ordinal + 1} cannot be null", hint="Object keys should be text."
-            )
+            raise NullValueNotAllowedError("null value not allowed for object key")
         if key is None:
             raise InvalidParameterValueError(f"argument {ordinal + 1}: key must not be null")
         pairs.append(f"{_key(key)} : {written(value)}")
@@ -249,19 +252,52 @@ def _gather(texts: list[str] | None, boxes: Sequence[Row]) -> list[str] | None:
     return found
 
 
-def _gather_pairs(texts: list[str] | None, boxes: Sequence[tuple[Row, Row]]) -> list[str] | None:
+def _without_nulls(step: Callable[..., list[Any] | None], state: list[Any] | None, boxes: Sequence[Row]) -> object:
+    """The step of an aggregate that skips NULLs. If there are only NULLs, its result is still an array."""
+    return step(state or [], [box for box in boxes if box[0] is not None]) if boxes else state
+
+
+type _Member = tuple[str, str | None]
+
+
+def _gather_pairs(members: list[_Member] | None, boxes: Sequence[tuple[Row, Row]]) -> list[_Member] | None:
     if not boxes:
-        return texts
-    found = [] if texts is None else texts
+        return members
+    found = [] if members is None else members
     for (key,), (value,) in boxes:
         if key is None:
-            raise InvalidParameterValueError("field name must not be null")
-        found.append(f"{_key(key)} : {written(value)}")
+            raise NullValueNotAllowedError("null value not allowed for object key")
+        found.append((_key(key), None if value is None else written(value)))
     return found
 
 
-def _finish(texts: list[str] | None, make: _Make, around: tuple[str, str]) -> Json | None:
-    return None if texts is None else make(f"{around[0]}{joined(texts, ', ')}{around[1]}")
+def duplicate_key(keys: Iterable[str]) -> str | None:
+    """The first key that occurs for a second time."""
+    seen: set[str] = set()
+    for key in with_pauses(keys):
+        if key in seen:
+            return key
+        seen.add(key)
+    return None
+
+
+def check_unique(keys: Iterable[str]) -> None:
+    """Raises `DuplicateJsonKeyError` unless these JSON strings all differ."""
+    if (key := duplicate_key(keys)) is not None:
+        raise DuplicateJsonKeyError(f"duplicate JSON object key value: {key}")
+
+
+def _finish_object(make: _Make, suffix: str, members: list[_Member] | None) -> Json | None:
+    if members is None:
+        return None
+    if "unique" in suffix:
+        check_unique(key for key, _ in members)
+    texts = (f"{key} : {value or 'null'}" for key, value in members if value is not None or "strict" not in suffix)
+    return make(f"{{ {joined(texts, ', ')} }}")
+
+
+def _finish(texts: list[str] | None) -> Json | None:
+    return None if texts is None else Json(written_array(texts))
 
 
 def _finish_jsonb(values: list[Value] | None) -> Jsonb | None:
@@ -270,13 +306,12 @@ def _finish_jsonb(values: list[Value] | None) -> Jsonb | None:
 
 def _aggregates() -> Iterator[Aggregate]:
     with_nulls = partial(Aggregate, nullable=True, keeps_values=True, takes_nulls=True)
-    yield with_nulls("json_agg", None, JSON, None, _gather, partial(_finish, make=Json, around=("[", "]")))
-    yield with_nulls("jsonb_agg", None, JSONB, None, gather, _finish_jsonb)
-    for prefix, type_, make in _BOTH:
-        in_braces = partial(_finish, make=make, around=("{ ", " }"))
-        yield with_nulls(
-            f"{prefix}_object_agg", ANY, type_, None, _gather_pairs, in_braces, second=ANY, failure=Failure.ANY
-        )
+    for type_, step, finish in ((JSON, _gather, _finish), (JSONB, gather, _finish_jsonb)):
+        yield with_nulls(f"{type_}_agg", None, type_, None, step, finish)
+        yield with_nulls(f"{type_}_agg_strict", None, type_, None, partial(_without_nulls, step), finish)
+    for (prefix, type_, make), suffix in product(_BOTH, ("", "_strict", "_unique", "_unique_strict")):
+        name, in_braces = f"{prefix}_object_agg{suffix}", partial(_finish_object, make, suffix)
+        yield with_nulls(name, ANY, type_, None, _gather_pairs, in_braces, second=ANY, failure=Failure.ANY)
 
 
 JSON_AGGREGATES: Final = tuple(_aggregates())

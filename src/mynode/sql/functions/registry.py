@@ -186,7 +186,8 @@ _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
-_AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | {aggregate.name for aggregate in AGGREGATES}
+_OF_SQL_JSON: Final = frozenset(("json_arrayagg", "json_objectagg"))
+_AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | _OF_SQL_JSON | {aggregate.name for aggregate in AGGREGATES}
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
 
 

@@ -17,6 +17,7 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
+    SqlError,
     UndefinedColumnError,
     UndefinedTableError,
     UndefinedTypeError,
@@ -70,6 +71,7 @@ from mynode.values.types import (
     Value,
     array_of,
     collated,
+    has_rows,
     is_collatable,
     is_composite,
     python_types,
@@ -213,6 +215,21 @@ def kept_type(whole: SqlType, context: ExecutionContext) -> DataType:
         use_types(catalog)
         plans_of(catalog).put(key, 0, found := _of_whole(whole))
     return found
+
+
+def read_as(whole: SqlType, text: str, context: ExecutionContext) -> Value:
+    """The value with this text form, as a column of the whole type would store it. Raises `SqlError`."""
+    if not has_rows(whole):
+        return kept_type(whole, context).convert(text, TEXT, context)
+    value = kept_type(whole.base, context).convert(text, TEXT, context)
+    if (restrict := restricting(whole.base, context.unrecorded_catalog())) is not None:
+        value = restrict.implementation(context, value)
+    return kept_type(whole, context).convert(value, whole.base, context)
+
+
+def is_about_input(error: SqlError) -> bool:
+    """Whether `read_as` raises it for a text that is no value of the type, rather than because it could not go on."""
+    return error.sqlstate[:2] in ("22", "23", "42", "3F") or error.sqlstate == "54000"
 
 
 def _of_whole(whole: SqlType) -> DataType:

@@ -49,6 +49,14 @@ UNRESERVED: Final = words(
 )
 """Can name anything. They are keywords only where the grammar does not allow a name."""
 
+JSON_CONSTRUCTS: Final = words(
+    """
+    JSON JSON_ARRAY JSON_ARRAYAGG JSON_EXISTS JSON_OBJECT JSON_OBJECTAGG JSON_QUERY JSON_SCALAR JSON_SERIALIZE
+    JSON_TABLE JSON_VALUE
+    """
+)
+"""Ordinary names, but a function of such a name needs quotes or its schema."""
+
 TABLE_OR_COLUMN_NAMES: Final = UNRESERVED | COLUMN_ONLY
 """The keywords that can name a table or column: ColId in PostgreSQL's grammar."""
 

@@ -16,6 +16,7 @@ recursive functions are safe.
 from mynode.sql.syntax.ast.changes import *
 from mynode.sql.syntax.ast.copying import *
 from mynode.sql.syntax.ast.cursors import *
+from mynode.sql.syntax.ast.documents import *
 from mynode.sql.syntax.ast.explain import *
 from mynode.sql.syntax.ast.expressions import *
 from mynode.sql.syntax.ast.queries import *

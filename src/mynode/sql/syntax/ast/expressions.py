@@ -9,6 +9,7 @@ from mynode.base.frozen import Frozen
 from mynode.sql.syntax.ast.node import Located
 
 if TYPE_CHECKING:
+    from mynode.sql.syntax.ast.documents import JsonClauses
     from mynode.sql.syntax.ast.queries import OrderItem, Query
     from mynode.sql.syntax.ast.windows import Window
 
@@ -409,6 +410,7 @@ class FunctionCall(Located):
         routine: in a stored definition, the id of the function that it means. An older text can have that in a
             comment: `public./*17*/f(x)`.
         has_keywords: it is written as in the standard, such as `trim(BOTH FROM a)` or `a AT TIME ZONE b`.
+        json: the clauses, if it is a construct of SQL/JSON.
     """
 
     name: str
@@ -426,6 +428,7 @@ class FunctionCall(Located):
     is_built_in: bool = False
     routine: int | None = None
     has_keywords: bool = False
+    json: JsonClauses | None = None
 
 
 class RowValue(Located):

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.relation.names import qualified
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY
+from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, JSON_CONSTRUCTS
 from mynode.sql.syntax.parser import precedence, windows
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.literals import parse_string
@@ -26,6 +26,7 @@ from mynode.sql.syntax.parser.names import (
 )
 from mynode.sql.syntax.parser.order import parse_order_by
 from mynode.sql.syntax.tokens import STRING, Token
+lazy from mynode.sql.sql_json import api as sql_json
 
 _KEYWORD_CALLS: Final = frozenset(("coalesce", "greatest", "grouping", "least", "nullif"))
 _OF_ANY_LENGTH: Final = {"bit": '"bit"', "char": "bpchar", "character": "bpchar"}
@@ -124,6 +125,11 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
     is_built_in = cursor.is_stored if schema is None else schema in TYPE_SCHEMAS
     schema = None if is_built_in else schema
     is_word = schema is None and name.text[0] != '"'
+    if is_word and not is_built_in and name.text.upper() in JSON_CONSTRUCTS:
+        construct = sql_json.parse_arguments(cursor, name)
+        cursor.expect(")")
+        condition, over = _filter_and_window(cursor)
+        return replace(construct, filter=condition, over=over)
     if is_word and name.value in _CALLS_WITH_WORDS and cursor.symbol != ")":
         function, spelled, *as_any_call = _CALLS_WITH_WORDS[name.value](cursor)
         cursor.expect(")")
@@ -158,8 +164,7 @@ def parse_call(cursor: Cursor, name: Token, schema: str | None = None) -> ast.Ex
         if order_by:
             raise SqlSyntaxError("cannot use multiple ORDER BY clauses with WITHIN GROUP", position=name.position)
         order_by = _within_group(cursor)
-    condition = _filter(cursor) if cursor.symbol == "FILTER" and cursor.following.symbol == "(" else None
-    over = windows.parse_over(cursor) if cursor.symbol == "OVER" else None
+    condition, over = _filter_and_window(cursor)
     return ast.FunctionCall(
         name.value,
         tuple(arguments),
@@ -211,6 +216,12 @@ def _within_group(cursor: Cursor) -> tuple[ast.OrderItem, ...]:
     items = parse_order_by(cursor)
     cursor.expect(")")
     return items
+
+
+def _filter_and_window(cursor: Cursor) -> tuple[ast.Expression | None, ast.Window | ast.Identifier | None]:
+    """`[FILTER (WHERE condition)] [OVER window]`."""
+    condition = _filter(cursor) if cursor.symbol == "FILTER" and cursor.following.symbol == "(" else None
+    return condition, windows.parse_over(cursor) if cursor.symbol == "OVER" else None
 
 
 def _filter(cursor: Cursor) -> ast.Expression:

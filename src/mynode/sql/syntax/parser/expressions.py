@@ -45,6 +45,7 @@ from mynode.sql.syntax.parser.literals import (
 )
 from mynode.sql.syntax.parser.names import parse_collation, parse_type
 from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, IDENTIFIER, INTEGER, OTHER_OPERATOR, PARAMETER, STRING
+lazy from mynode.sql.sql_json import api as sql_json
 
 QUERY_TAILS: Final = frozenset({"EXCEPT", "INTERSECT", "UNION", "ORDER", "LIMIT", "OFFSET", "FETCH", "FOR"})
 """The words that can continue a query after its SELECT or VALUES."""
@@ -142,7 +143,7 @@ def _infix_of_words(cursor: Cursor) -> _Infix | None:
         return _NEGATABLE.get(cursor.following.symbol)
     if cursor.symbol == "OPERATOR":
         return _NAMED_OPERATOR if cursor.following.symbol == "(" else None
-    return _AT_TIME_ZONE if cursor.symbol == "AT" and cursor.following.symbol == "TIME" else None
+    return _AT_TIME_ZONE if cursor.symbol == "AT" and cursor.following.symbol in ("TIME", "LOCAL") else None
 
 
 # --- prefixes -------------------------------------------------------------------------------------------------------
@@ -488,7 +489,16 @@ def _is(cursor: Cursor, left: ast.Expression) -> ast.Expression:
         return ast.IsTruth(left, _TRUTHS[cursor.advance().symbol], negated, position)
     if cursor.accept_words("DISTINCT", "FROM"):
         return ast.IsDistinct(left, parse_expression(cursor, precedence.IS), negated, position)
-    raise cursor.error(*_TRUTHS)
+    test: ast.Expression
+    if cursor.token.text.upper() == "JSON":
+        test = sql_json.parse_test(cursor, left, position)
+    elif "NORMALIZED" in (cursor.token.text.upper(), cursor.following.text.upper()):
+        form = () if cursor.token.text.upper() == "NORMALIZED" else (cursor.expect_word("NFC", "NFD", "NFKC", "NFKD"),)
+        cursor.advance()
+        test = function_call("is_normalized", (left, *(ast.StringLiteral(each, position) for each in form)), position)
+    else:
+        raise cursor.error(*_TRUTHS)
+    return ast.Unary(ast.UnaryOperator.NOT, test, position) if negated else test
 
 
 _TRUTHS: Final[dict[str, bool | None]] = {"TRUE": True, "FALSE": False, "UNKNOWN": None}
@@ -557,8 +567,10 @@ def _typecast(cursor: Cursor, left: ast.Expression) -> ast.Expression:
 
 
 def _at_time_zone(cursor: Cursor, left: ast.Expression) -> ast.Expression:
-    """`left AT TIME ZONE zone` calls `timezone(zone, left)`, as in PostgreSQL."""
+    """`left AT TIME ZONE zone` calls `timezone(zone, left)`, and `left AT LOCAL` calls `timezone(left)`."""
     position = cursor.advance().position
+    if cursor.accept("LOCAL"):
+        return function_call("timezone", (left,), position)
     cursor.expect("TIME")
     cursor.expect("ZONE")
     return function_call("timezone", (parse_expression(cursor, precedence.AT), left), position)

@@ -159,7 +159,8 @@ def _parse_rows_from(cursor: Cursor) -> ast.FunctionTable:
 
 def _parse_call(cursor: Cursor, name: ast.TableName) -> ast.FunctionCall:
     """Parse the arguments of the function `name`, which was the last token."""
-    found = parse_call(cursor, Token(IDENTIFIER, name.name, name.name, cursor.previous_position), name.schema)
+    written = cursor.text_since(cursor.previous_position)
+    found = parse_call(cursor, Token(IDENTIFIER, written, name.name, cursor.previous_position), name.schema)
     if not isinstance(found, ast.FunctionCall):
         raise SqlSyntaxError("FROM takes only tables, queries and functions", position=name.position)
     return found
