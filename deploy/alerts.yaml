@@ -31,6 +31,14 @@ groups:
         expr: mynode_writes_refused == 1
         labels: {severity: critical}
         annotations: {summary: "The disks are full: writes that need space get 53100. Enlarge the disks, or delete data"}
+      - alert: MyNodeSlotBehind
+        expr: max(mynode_slot_limit_ratio) > 0.5
+        labels: {severity: warning}
+        annotations: {summary: "A replication slot has used half of its limit. Start its consumer, or drop it"}
+      - alert: MyNodeSlotLost
+        expr: max(mynode_slots_lost) > 0
+        labels: {severity: critical}
+        annotations: {summary: "A replication slot fell too far behind and is lost; see pg_replication_slots"}
       - alert: MyNodeDiskFull
         expr: mynode_disk_full == 1
         labels: {severity: critical}

@@ -262,6 +262,14 @@ IDLE_HOLD_S: Final = 3_600
 """A transaction keeps what it needs from being collected, unless its client has been silent for this long."""
 COLLECT_INTERVAL_S: Final = 5
 """How often the leader looks for garbage."""
+MAX_SLOTS: Final = 100
+"""Replication slots of a cluster; see `mvcc.slots`."""
+SLOT_BYTES: Final = 10 * 1024 * MIB
+"""A slot that keeps more is given up, unless ALTER SYSTEM sets `max_slot_wal_keep_size`."""
+MIN_SLOT_BYTES: Final = 8 * MIB
+"""A slot that keeps less is not given up for the sake of a full disk."""
+SLOT_INTERVAL_S: Final = 1
+"""How often the leader checks the slots, and a reader's progress enters the log."""
 COLLECT_STEP_LEAVES: Final = 64
 """The leaves that the first step of collection reads or drops. If the steps are quick, they grow up to 16 times."""
 

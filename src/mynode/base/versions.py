@@ -10,6 +10,7 @@
 |        |         | grantors, owners and columns in lists of privileges (`relation.acl`)                         |
 |        |         | replicas in the configuration (`raft.membership`)                                            |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
+|        |         | replication slots and the journal (`mvcc.journal`)                                           |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
 

@@ -20,6 +20,7 @@ from mynode.machine.commands import (
     FoldCommand,
     PartCommand,
     RetainCommand,
+    SlotCommand,
     StageCommand,
     TransactionCommand,
     decode_command,
@@ -162,6 +163,8 @@ def _describe_entry(entry: Entry) -> str:
             return f"{text}, collects garbage"
         case FoldCommand():
             return f"{text}, folds writes of large transactions into the tree"
+        case SlotCommand(name=name, slot=slot):
+            return f"{text}, {'drops' if slot is None else 'sets'} replication slot {name}"
         case PartCommand():
             return f"{text}, a part of a transaction with {len(command.writes)} writes"
         case StageCommand():

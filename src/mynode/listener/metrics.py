@@ -98,6 +98,8 @@ class NodeCollector(Collector):
             ("disk_free_bytes", "Free space in the file system of the data directory, with the node's reserve."),
             ("disk_spare_bytes", "By how much the data can grow before the node reaches its reserve."),
             ("writes_refused", "1 while the cluster refuses writes that need disk space, else 0."),
+            ("slot_limit_ratio", "How far the slowest replication slot is behind; at 1, it is lost."),
+            ("slots_lost", "Replication slots that were given up, and are not dropped yet."),
         ):
             yield GaugeMetricFamily(f"mynode_{name}", text, float(gauges[name, ""]()))
         queues = GaugeMetricFamily("mynode_queue_length", "Messages waiting in an actor's inbox.", labels=["actor"])

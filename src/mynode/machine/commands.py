@@ -12,6 +12,7 @@ A command is a msgpack array that begins with a tag:
 | 6   | collect     | [watermark, ranges, tombstones]; see `mvcc.garbage`                    |
 | 8   | stage       | staging, number, writes, [encoded]; see `mvcc.overlay`                 |
 | 9   | fold        | [most_parts, most_writes]                                              |
+| 10  | slot        | view, name, a `mvcc.slots.Slot` or nil                                 |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -46,7 +47,7 @@ from msgspec import Meta
 
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, SessionId, Version
+from mynode.base.ids import LogIndex, Natural, SessionId, Version
 from mynode.base.limits import (
     FOLDED_PARTS,
     MAX_COUNTER_BLOCK,
@@ -60,9 +61,10 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.chunks import Part, decode_chunk, in_parts, is_ascending
 from mynode.mvcc.garbage import Collection
 from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.slots import Slot, SlotName
 from mynode.mvcc.writeset import Write
 
-_LAST_TAG: Final = 9
+_LAST_TAG: Final = 10
 _session_of: Final = attrgetter("session")
 _Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
 _Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
@@ -211,6 +213,14 @@ class FoldCommand(Frozen, tag=9):
     most_writes: _Positive | None = None
 
 
+class SlotCommand(Frozen, tag=10):
+    """Create, replace or drop a replication slot, unless it has changed since the view. So a copy changes nothing."""
+
+    view: Natural
+    name: SlotName
+    slot: Slot | None
+
+
 Command: TypeAlias = (
     StageCommand
     | FoldCommand
@@ -220,6 +230,7 @@ Command: TypeAlias = (
     | DrawCommand
     | PartCommand
     | CollectCommand
+    | SlotCommand
 )
 
 
@@ -254,7 +265,15 @@ class _FlatStage(Frozen, tag=8):
 
 
 _DECODER: Final = msgspec.msgpack.Decoder(
-    _FlatTransaction | _FlatBatch | RetainCommand | DrawCommand | _FlatPart | CollectCommand | _FlatStage | FoldCommand
+    _FlatTransaction
+    | _FlatBatch
+    | RetainCommand
+    | DrawCommand
+    | _FlatPart
+    | CollectCommand
+    | _FlatStage
+    | FoldCommand
+    | SlotCommand
 )
 
 
@@ -273,7 +292,7 @@ def encode_command(command: Command) -> bytes:
             fields = [2, *_transaction(command), requests]
         case StageCommand(staging, number):
             fields = [8, staging, number, (), [part.encoded for part in command.parts]]
-        case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand():
+        case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand() | SlotCommand():
             fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
@@ -325,7 +344,7 @@ def decode_command(payload: bytes) -> Command:
             return PartCommand(_writes(flat.writes))
         case _FlatStage():
             return StageCommand(flat.staging, flat.number, _staged_parts(flat))
-        case RetainCommand() | CollectCommand() | FoldCommand():
+        case RetainCommand() | CollectCommand() | FoldCommand() | SlotCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat

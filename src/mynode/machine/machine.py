@@ -23,6 +23,7 @@ from mynode.machine.commands import (
     PartCommand,
     Request,
     RetainCommand,
+    SlotCommand,
     StageCommand,
     TransactionCommand,
     decode_command,
@@ -33,6 +34,7 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.counters import drawn
 from mynode.mvcc.gaps import Gaps
 from mynode.mvcc.garbage import Collection
+from mynode.mvcc.journal import Journal
 from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.past import Past
 from mynode.mvcc.validation import conflict
@@ -77,10 +79,13 @@ class Machine:
     __slots__ = (
         "_engine",
         "_gaps",
+        "_has_logical_slots",
+        "_journal",
         "_outcomes",
         "_overlays",
         "_past",
         "_staging",
+        "_time_ms",
         "_written_bytes",
         "applied_index",
         "applying",
@@ -101,7 +106,9 @@ class Machine:
         self._staging = Staging(engine.tree, self._past)
         self._overlays = self._staging.overlays
         """Those of the adopted tree. During `apply`, `_staging` is ahead."""
-        self._written_bytes = 0
+        self._journal = Journal(engine.tree)
+        self._has_logical_slots = self._journal.head.oldest_logical > 0
+        self._written_bytes = self._time_ms = 0
         self._gaps = Gaps()
         self.applied_index: LogIndex = engine.applied_index
         self.applying: LogIndex = self.applied_index
@@ -135,7 +142,7 @@ class Machine:
         last_index, bytes_since_pause = self.applied_index, 0
         self._written_bytes = sum([len(entry.payload) for entry in entries])
         for entry in entries:
-            self.applying = entry.index
+            self.applying, self._time_ms = entry.index, entry.time_ms
             invariant(entry.index == last_index + 1, "entries are applied in the order of the log, without a gap")
             if bytes_since_pause > APPLY_STEP_BYTES:
                 yield
@@ -147,13 +154,14 @@ class Machine:
             yield from self._past.end_entry(editor, entry.index, entry.time_ms)
             last_index = entry.index
         self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=self._written_bytes)
-        self._overlays = self._staging.overlays
+        self._overlays, self._has_logical_slots = self._staging.overlays, self._journal.head.oldest_logical > 0
         self.applied_index = last_index
         return outcomes
 
     def view(self) -> ReadView:
         """The newest state."""
-        return ReadView(self.applied_index, overlaid(self._engine.tree, self._overlays), gaps=self._gaps)
+        tree = overlaid(self._engine.tree, self._overlays)
+        return ReadView(self.applied_index, tree, gaps=self._gaps, has_logical_slots=self._has_logical_slots)
 
     def status(self) -> MachineStatus:
         """Sizes for operators."""
@@ -174,6 +182,7 @@ class Machine:
         self._outcomes.check_invariants(tree)
         self._past.check_invariants(tree)
         self._staging.check_invariants(tree)
+        self._journal.check_invariants(tree)
 
     def _decide(self, editor: TreeEditor, entry: Entry) -> Generator[None, None, Outcome]:
         """Apply one command. An invalid command is refused; all nodes have the same bytes, so all of them refuse it.
@@ -194,19 +203,24 @@ class Machine:
             self._collect(editor, entry.index, command.collection)
             yield
             return Committed(entry.index, b"", replayed=False)
-        if isinstance(command, StageCommand):
+        if isinstance(command, (StageCommand, SlotCommand)):
             if not self._past.retention.since:  # From now on, only `_collect` moves the watermark.
                 self._collect(editor, entry.index, Collection(0))
-            is_kept = self._staging.stage(editor, entry.index, command)
+            if isinstance(command, SlotCommand):
+                is_kept = self._journal.change_slot(editor, entry.index, command.view, command.name, command.slot)
+            elif (is_kept := self._staging.stage(editor, entry.index, command)) and self._journal.head.oldest:
+                self._journal.grow(editor, entry.index, len(entry.payload))
             return Committed(entry.index, b"", replayed=False) if is_kept else Conflicted(b"")
         if isinstance(command, FoldCommand):
-            self._written_bytes += yield from self._staging.fold(editor, command)
+            self._written_bytes += yield from self._staging.fold(editor, command, self._journal.head.oldest)
             return Committed(entry.index, b"", replayed=False)
         return (yield from self._apply_once(editor, entry.index, command))
 
     def _collect(self, editor: TreeEditor, index: LogIndex, collection: Collection) -> None:
         if overlays := self._staging.overlays:
             collection = replace(collection, watermark=min(collection.watermark, overlays[0].version - 1))
+        if oldest := self._journal.head.oldest_logical:
+            collection = replace(collection, watermark=min(collection.watermark, oldest))
         self._past.collect(editor, index, collection)
 
     def _apply_once(
@@ -229,7 +243,9 @@ class Machine:
                 if numbers is None:
                     return _EXHAUSTED
                 first, next_record = numbers
-                self._write(editor, version, ((command.counter, next_record),))
+                self._write(editor, version, writes := ((command.counter, next_record),))
+                if self._journal.head.oldest:
+                    self._journal.add(editor, version, self._time_ms, writes)
                 result = msgpack.packb(first)
             case _:
                 assert_never(command)
@@ -260,14 +276,18 @@ class Machine:
         changed = conflict(self._staging.seen(editor), command.view, command.reads)
         if changed is not None:
             return Conflicted(changed)
+        staged, parts = None, list[bytes]()
         if isinstance(command, TransactionCommand) and (command.parts or command.staged):
-            parts = tuple(map(_part_key, command.parts))
+            parts = list(map(_part_key, command.parts))
             if any(editor.get(part, False) is None for part in parts):
                 return Conflicted(b"")
             if command.staged and not self._staging.publish(editor, version, command.staged):
                 return Conflicted(b"")
+            staged = self._staging.overlays[-1] if command.staged else None
             yield from self._write_parts(editor, version, parts)
         yield from self._write_in_steps(editor, version, command.writes)
+        if self._journal.head.oldest and (command.writes or parts or staged):
+            self._journal.add(editor, version, self._time_ms, command.writes, staged)
         return None
 
     def _keep_part(self, editor: TreeEditor, entry: Entry) -> Outcome:
@@ -288,13 +308,15 @@ class Machine:
             part = decode_command(payload or b"")
             if isinstance(part, PartCommand):
                 yield from self._write_in_steps(editor, version, part.writes)
+                if self._journal.head.oldest:
+                    self._journal.add_part(editor, version, part.writes)
             editor.remove(key)
 
     def _write_in_steps(self, editor: TreeEditor, version: Version, writes: Sequence[Write]) -> Generator[None]:
-        if writes and writes[-1][0] >= keyspace.NOTIFICATIONS:
-            stored = bisect_left(writes, keyspace.NOTIFICATIONS, key=itemgetter(0))
-            self.notifications.setdefault(version, []).extend(writes[stored:])
-            writes = writes[:stored]
+        if writes and writes[-1][0] >= keyspace.STATEMENTS:
+            if sent := writes[bisect_left(writes, keyspace.NOTIFICATIONS, key=itemgetter(0)) :]:
+                self.notifications.setdefault(version, []).extend(sent)
+            writes = writes[: bisect_left(writes, keyspace.STATEMENTS, key=itemgetter(0))]
         for start in range(0, len(writes), APPLY_STEP_WRITES):
             if start:
                 yield

@@ -19,7 +19,7 @@ from mynode.base.limits import FOLDED_BYTES, FOLDED_LEAVES, FOLDED_PARTS
 from mynode.machine.commands import FoldCommand, StageCommand, Staged
 from mynode.mvcc import keyspace
 from mynode.mvcc.chunks import WriteChunk, decode_chunk
-from mynode.mvcc.garbage import NEVER_VISIBLE
+from mynode.mvcc.garbage import FOR_SLOTS, NEVER_VISIBLE
 from mynode.mvcc.overlay import (
     COUNT_BYTES,
     OverlaidTree,
@@ -94,11 +94,15 @@ class Staging:
         self.overlays = (*self.overlays, Overlay(version, staged.staging, record[2]))
         return True
 
-    def fold(self, editor: TreeEditor, command: FoldCommand) -> Generator[None, None, int]:
-        """Move the next parts of the oldest overlay into the tree. Returns about how much memory the changes take."""
+    def fold(self, editor: TreeEditor, command: FoldCommand, oldest_slot: Version = 0) -> Generator[None, None, int]:
+        """Move the next parts of the oldest overlay into the tree. Returns about how much memory the changes take.
+
+        If a slot has not passed its commit, the parts stay for the journal.
+        """
         if not self.overlays:
             return 0
         overlay = self.overlays[0]
+        is_kept = 0 < oldest_slot < overlay.version
         parts = overlay.next_parts(editor.as_tree(), min(command.most_parts, FOLDED_PARTS))
         if command.most_writes is not None and command.most_writes < parts[0][2]:
             return self._fold_some(editor, overlay, parts[0], command.most_writes)
@@ -110,7 +114,7 @@ class Staging:
                 for piece_bytes in overlay.complete(editor, (keys, values)):
                     more_bytes += piece_bytes
                     yield
-                for key in overlay.piece_keys(editor, last):
+                for key in () if is_kept else overlay.piece_keys(editor, last):
                     editor.remove(key)
             if len(waiting[0]) >= _WRITES_AT_ONCE:
                 taken_bytes += self._write(editor, waiting, overlay.version)
@@ -121,10 +125,12 @@ class Staging:
             if (size_bytes := size_bytes + more_bytes) >= FOLDED_BYTES:
                 break
         taken_bytes += self._write(editor, waiting, overlay.version)
-        for prefix in (overlay.bounds, overlay.parts):
+        for prefix in (overlay.bounds,) if is_kept else (overlay.bounds, overlay.parts):
             editor.remove_range(prefix, prefix + last + b"\0")
         if overlay.first_part(editor, last) is None:
             editor.remove(published_key(overlay.version))
+            if (editor.first_key(prefix := staged_key(overlay.id)) or b"").startswith(prefix):
+                editor.put(keyspace.GARBAGE + prefix, overlay.version, FOR_SLOTS)
             self.overlays = self.overlays[1:]
         yield
         return taken_bytes

@@ -4,13 +4,14 @@
 |--------------------------------|---------------------------------------------------------|-------------------|
 | a dropped table or index       | to read the past                                        | by whole leaves   |
 | history, and samples of time   | to read the past                                        | by whole leaves   |
+| the journal                    | for the readers of slots (`mvcc.journal`)               | by whole leaves   |
 | a tombstone                    | so that validation notices the deletion (`validation`)  | by runs of leaves |
 
 DROP TABLE takes constant time: it only writes a **note** that all keys with a certain prefix are garbage.
 
 | key                          | value                                                              |
 |------------------------------|--------------------------------------------------------------------|
-| 05 prefix                    | empty, or `NEVER_VISIBLE`; its version is that of the drop         |
+| 05 prefix                    | empty, `NEVER_VISIBLE` or `FOR_SLOTS`; it has the drop's version   |
 
 Nobody writes such keys afterwards, because ids are never used again. If a record is nevertheless newer than the
 watermark, collection waits for it, so that no conflict is forgotten. The note goes last.
@@ -31,7 +32,8 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import COLLECT_STEP_LEAVES
 from mynode.mvcc import keyspace
-from mynode.mvcc.history import TIMES, TIMES_END, history_key
+from mynode.mvcc.history import TIMES, TIMES_END, encode_number, history_key
+from mynode.mvcc.slots import head_of
 from mynode.mvcc.transaction import Transaction
 from mynode.storage.nodes import HAS_TOMBSTONES, Leaf
 from mynode.storage.tree import Tree, TreeEditor, TreeReader
@@ -39,6 +41,8 @@ from mynode.storage.tree import Tree, TreeEditor, TreeReader
 NOTES_END: Final = keyspace.after_prefix(keyspace.GARBAGE)
 NEVER_VISIBLE: Final = b"\x01"
 """The value of a note about keys that no committed version has seen. They need not wait for the watermark."""
+FOR_SLOTS: Final = b"\x02"
+"""The value of a note about keys that only the journal needs. They wait for the slots instead of the watermark."""
 KeyRange: TypeAlias = tuple[bytes, bytes]
 
 _EDGE_COST: Final = 8
@@ -62,7 +66,7 @@ class Collection(Frozen):
 
     Attributes:
         watermark: the new watermark, unless that is higher already.
-        ranges: each begins at a noted prefix, or where the history or the samples begin.
+        ranges: each begins at a noted prefix, or where the history, the journal or the samples begin.
         tombstones: ranges whose tombstones are to be removed, up to the watermark.
     """
 
@@ -89,22 +93,28 @@ def collect(editor: TreeEditor, collection: Collection, watermark: Version) -> i
 
 
 def dead_ranges(tree: Tree, watermark: Version) -> Iterator[KeyRange | None]:
-    """The dropped prefixes and the part of the history that are garbage. None stands for a note that is not due."""
+    """The dropped prefixes, and the garbage of journal and history. None stands for a note that is not due."""
     for key, _ in tree.scan(keyspace.GARBAGE, NOTES_END):
         low = key[len(keyspace.GARBAGE) :]
         yield None if (end := _dead_end(tree, low, watermark)) is None else (low, end)
-    if _has_keys(tree, keyspace.HISTORY, end := history_key(watermark + 1)):
-        yield keyspace.HISTORY, end
+    for low in (keyspace.JOURNAL, keyspace.HISTORY):
+        if (end := _dead_end(tree, low, watermark)) is not None and _has_keys(tree, low, end):
+            yield low, end
 
 
 def _dead_end(tree: TreeReader, low: bytes, watermark: Version) -> bytes | None:
     """Where the garbage ends that begins at `low`; None if it is not garbage yet."""
     if low == keyspace.HISTORY:
         return history_key(watermark + 1)
+    if low == keyspace.JOURNAL:
+        oldest = head_of(tree).oldest
+        return low + encode_number(oldest + 1) if oldest else keyspace.after_prefix(low)
     version, value = tree.get(keyspace.GARBAGE + low) or (0, None)
     if value is None or not low.rstrip(b"\xff"):
         return None
     end = keyspace.after_prefix(low)
+    if value == FOR_SLOTS:
+        return None if 0 < head_of(tree).oldest < version else end
     if value != NEVER_VISIBLE and (version > watermark or tree.newest_exceeds(low, end, watermark)):
         return None
     return end

@@ -65,15 +65,15 @@ class Overlay:
     """The parts of one transaction that a tree still has. Its methods take a plain tree or editor.
 
     Attributes:
-        version: the version of its commit.
+        version, id: the version of its commit, and the index of its first entry.
         tables: the prefixes of `TABLE_BYTES` of its keys.
         bounds, parts: the prefixes of the two records of each part.
     """
 
-    __slots__ = ("_kept", "_pieces", "bounds", "parts", "tables", "version")
+    __slots__ = ("_kept", "_pieces", "bounds", "id", "parts", "tables", "version")
 
     def __init__(self, version: Version, staging: int, tables: Sequence[bytes]) -> None:
-        self.version = version
+        self.version, self.id = version, staging
         self.tables = frozenset(tables)
         self.bounds, self.parts = staged_key(staging) + b"\x01", staged_key(staging) + b"\x02"
         self._pieces = staged_key(staging) + b"\x03"

@@ -27,6 +27,7 @@ class ReadView:
     tree: Tree
     gaps: Gaps = field(default_factory=Gaps, repr=False, compare=False, kw_only=True)
     """Shared by the views of one machine."""
+    has_logical_slots: bool = field(default=False, repr=False, compare=False, kw_only=True)
 
     def get(self, key: bytes) -> bytes | None:
         """The value of `key`; None if there is none."""

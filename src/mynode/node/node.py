@@ -22,6 +22,7 @@ from mynode.actors.auxiliary.sequences import SequencesActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.jobs.analyzer import Analyzer
 from mynode.actors.jobs.collector import Collector
+from mynode.actors.jobs.slot_watcher import SlotLimits, SlotWatcher
 from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.batch_runner import BatchRunner
@@ -50,6 +51,7 @@ from mynode.actors.plumbing.ports import (
 from mynode.actors.plumbing.published import Published, PublishedRaft
 from mynode.actors.plumbing.room import Room
 from mynode.actors.plumbing.short_waits import ShortWaits
+from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import ProposalIds, StateAccess
 from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.protocol import (
@@ -298,6 +300,8 @@ class Node:
         self._new_cleaner = partial(
             Cleaner, access=self._access, client=self._client, pacer=pacer, space=self.space, now_ms=self.clock.now_ms
         )
+        self.slots = SlotClient(self._access, self._client, self.clock.now_ms, self._surroundings.random)
+        self._slot_limits = SlotLimits(self.slots, self.space)
         self._cluster = ClusterServices(self._client, pacer, self._new_cleaner)
         engine = self._engine
         self.front = Entrance(
@@ -379,6 +383,8 @@ class Node:
         gauges["disk_free_bytes", ""] = self.space.free_bytes
         gauges["disk_spare_bytes", ""] = self.space.spare_bytes
         gauges["writes_refused", ""] = self.space.is_full
+        gauges["slot_limit_ratio", ""] = self._slot_limits.fullest
+        gauges["slots_lost", ""] = self._slot_limits.lost_count
         gauges["page_file_bytes", ""] = self.space.file_bytes
         gauges["leader_changes", ""] = lambda: raft.leader_changes
         gauges["has_lease", ""] = lambda: raft.standing.has_lease
@@ -466,11 +472,12 @@ class Node:
             self._counters, inbox=self._sequences_inbox, access=self._access, random=self._surroundings.random
         )
 
-    def _make_jobs(self) -> tuple[Collector, Analyzer, Upgrader]:
+    def _make_jobs(self) -> tuple[Collector, SlotWatcher, Analyzer, Upgrader]:
         access, raft, random = self._access, self.raft, self._surroundings.random
         catalog_of = self._engine.committed_catalog
         return (
             Collector(self._new_cleaner(), access=access, client=self._client, raft=raft, space=self.space),
+            SlotWatcher(self.slots, self._slot_limits, raft),
             Analyzer(front=self.front, newest=self.newest_view, catalog_of=catalog_of, raft=raft, random=random),
             Upgrader(
                 access=access,
@@ -610,8 +617,8 @@ class Node:
     def warnings(self) -> tuple[str, ...]:
         """See `NodeStatus.warnings`."""
         certificates = self._surroundings.warnings(self._surroundings.now())
-        upgrade = self._upgrade_warnings.value if self.raft.leads else ()
-        return (*certificates, *self.releases.warnings(), *upgrade, *self.space.warnings())
+        of_cluster = (*self._upgrade_warnings.value, *self._slot_limits.warnings()) if self.raft.leads else ()
+        return (*certificates, *self.releases.warnings(), *of_cluster, *self.space.warnings())
 
     @property
     def node_id(self) -> NodeId:

@@ -36,6 +36,7 @@ _UNITS: Final[Mapping[str, Mapping[str, float]]] = {
     "ms": _MS,
     "s": {unit: size / 1000 for unit, size in _MS.items()},
     "kB": _KB,
+    "MB": {unit: size / 1024 for unit, size in _KB.items()},
     "8kB": {unit: size / 8 for unit, size in _KB.items()},
 }
 """For the unit in which a setting counts, the sizes of the units that a value may have, the largest first."""

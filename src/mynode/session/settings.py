@@ -24,7 +24,9 @@ from mynode.base.limits import (
     MAX_IDENTIFIER_BYTES,
     MAX_SESSION_SETTINGS,
     MAX_SETTING_BYTES,
+    MIB,
     RETENTION_ENTRIES,
+    SLOT_BYTES,
     TEMPORARY_FILE_BYTES,
     WORK_BYTES,
 )
@@ -85,6 +87,9 @@ TRACE: Final = "trace"
 """Not a setting: `SHOW TRACE` shows the last trace."""
 HISTORY_RETENTION: Final = "history_retention"
 """The two settings that only ALTER SYSTEM can change; see `session.system_settings`."""
+SLOT_LIMIT: Final = "max_slot_wal_keep_size"
+OF_CLUSTER: Final = frozenset((SLOT_LIMIT,))
+"""Settings that the cluster's jobs read from the defaults of ALTER SYSTEM. Nothing else can set them."""
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
 """The two settings that belong to a transaction; see `session.transaction_block`."""
@@ -156,6 +161,7 @@ class Settings:
 
         Raises the errors of `read_value`, or `ProgramLimitExceededError` if there are too many settings.
         """
+        check_not_of_cluster(name)
         if name == "datestyle" and text is not None:
             text = read_date_style(name, text, self.get(name))
         text = read_value(name, self.initial.get(name) if text is None else text, position)
@@ -349,6 +355,12 @@ def find_setting(name: str, position: int | None) -> Setting:
     )
 
 
+def check_not_of_cluster(name: str) -> None:
+    """Raise `CannotChangeSettingError` for the settings `OF_CLUSTER`."""
+    if name in OF_CLUSTER:
+        raise CannotChangeSettingError(f'parameter "{name}" cannot be changed now', hint="Use ALTER SYSTEM.")
+
+
 def read_value(name: str, text: str | None, position: int | None = None) -> str | None:
     """The text that SHOW returns after a SET to this text. None, for the default, stays None.
 
@@ -397,6 +409,7 @@ def described(name: str, text: str, settings: Settings) -> Row:
     elif read in (read_real, read_fraction):
         kind = "real"
     context = "user" if read is not None else "sighup" if name == HISTORY_RETENTION else "internal"
+    context = "sighup" if name in OF_CLUSTER else context
     context = "superuser" if name in FOR_SUPERUSERS else context
     is_set = name in settings.session or name in settings.local
     source = "session" if is_set else "override" if name in settings.defaults else "default"
@@ -442,6 +455,7 @@ def shown(show: ast.Show, settings: Settings, others: Mapping[str, str]) -> tupl
 _MESSAGE_LEVELS: Final = ("debug5", "debug4", "debug3", "debug2", "debug1", "log", "info", "notice", "warning", "error")
 _WORK_SIZE: Final = Integer("kB", 64)
 _FILE_SIZE: Final = Integer("kB", -1)
+SLOT_SIZE: Final = Integer("MB", -1)
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
 _FACTS: Final = {
@@ -602,6 +616,9 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "server_encoding": Setting("UTF8", "The database's character set."),
     "server_version": Setting(SERVER_VERSION, "The compatible PostgreSQL version, and MyNode's version."),
     "server_version_num": Setting(str(POSTGRESQL_VERSION_NUMBER), "The PostgreSQL version as a number."),
+    SLOT_LIMIT: Setting(
+        SLOT_SIZE("", str(SLOT_BYTES // MIB)), "A replication slot that is further behind is lost.", SLOT_SIZE
+    ),
     AUTHORIZATION: Setting(SUPERUSER, "The user of the session; a superuser can change it.", any_text),
     "statement_timeout": Setting(
         "0", "A statement that takes longer is cancelled; 0: no limit. Until it is set, the client decides.", DURATION

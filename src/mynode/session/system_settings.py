@@ -9,9 +9,10 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
+from math import inf
 from typing import Final
 
-from mynode.base.limits import MAX_RETENTION_ENTRIES, MAX_RETENTION_S, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
+from mynode.base.limits import MAX_RETENTION_ENTRIES, MAX_RETENTION_S, MIB, MIN_RETENTION_ENTRIES, RETENTION_ENTRIES
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
     InvalidParameterValueError,
@@ -23,7 +24,8 @@ from mynode.mvcc.retention import retention_of
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, mark_changed
-from mynode.relation.defaults import SYSTEM, change_default, defaults_for
+from mynode.relation.defaults import SYSTEM, change_default, decode_defaults, defaults_for
+from mynode.relation.keys import DEFAULTS, DEFAULTS_END
 from mynode.relation.roles import Identity, id_of, identity
 from mynode.relation.schema import Locale
 from mynode.session.api import Completion
@@ -35,9 +37,14 @@ from mynode.session.settings import (
     HISTORY_RETENTION,
     ISOLATION,
     NO_ROLE,
+    OF_CLUSTER,
     READ_ONLY,
     REPLICATION_ROLE,
     ROLE,
+    SETTINGS,
+    SLOT_LIMIT,
+    SLOT_SIZE,
+    check_not_of_cluster,
     read_value,
     text_of,
 )
@@ -77,6 +84,7 @@ def session_defaults(view: ReadView, catalog: Catalog, login: Identity, database
 
 def check_default(name: str, text: str | None, catalog: Catalog) -> None:
     """Check a value that is to be stored as a default; None for RESET. Raises the errors of SET."""
+    check_not_of_cluster(name)
     if name in (DATABASE, AUTHORIZATION, ISOLATION, READ_ONLY):
         hint = f'Set "default_{name}" instead.' if name in (ISOLATION, READ_ONLY) else None
         raise CannotChangeSettingError(f'parameter "{name}" cannot have a stored default', hint=hint)
@@ -90,7 +98,10 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     name, text = change.name, None
     if name is not None:
         text = text_of(name, change.values)
-        check_default(name, text, catalog)
+        if name in OF_CLUSTER:
+            read_value(name, text)
+        else:
+            check_default(name, text, catalog)
     if name == REPLICATION_ROLE:  # Operators may change the others.
         check_may_set(catalog, name)
     if name in (None, DEFAULT_ISOLATION):
@@ -136,6 +147,17 @@ def system_settings(source: ReadView | Transaction) -> dict[str, str]:
     """The settings that the state machine keeps, as of a view."""
     view = source if isinstance(source, ReadView) else source.view
     return {HISTORY_RETENTION: _shown_retention(view)}
+
+
+def cluster_setting(view: ReadView, name: str) -> str:
+    """The value of one of the settings `OF_CLUSTER`."""
+    return decode_defaults(view.records(DEFAULTS, DEFAULTS_END)).get(SYSTEM, {}).get(name, SETTINGS[name].default)
+
+
+def slot_limit_bytes(view: ReadView) -> float:
+    """How far a replication slot may be behind."""
+    size_mib = SLOT_SIZE.number(SLOT_LIMIT, cluster_setting(view, SLOT_LIMIT))
+    return inf if size_mib < 0 else size_mib * MIB
 
 
 def _shown_retention(view: ReadView) -> str:

@@ -26,6 +26,7 @@ from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.history import horizon, version_at
 from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.retention import retention_of, watermark
+from mynode.mvcc.slots import head_of
 from mynode.mvcc.view import ReadView
 from mynode.session.vacuum import Vacuum
 
@@ -78,7 +79,8 @@ class Cleaner:
         if not is_idle:
             self._counted = retention.oldest_wanted(view.version)
         aged = version_at(view, max(0, self._now_ms() - 1000 * (retention.age_s or COUNTED_RETENTION_S)))
-        return max(self._counted, aged or 0, retention.floor, horizon(view.tree))
+        expired = max(self._counted, aged or 0, retention.floor, horizon(view.tree))
+        return min(expired, head_of(view.tree).oldest_logical or expired)
 
     def sweep(self, reached: Version) -> Sweep:
         """A search for the garbage behind this watermark."""
@@ -118,6 +120,7 @@ class Cleaner:
         expired = self.expired(is_idle=False)
         if request.ends_history and not retention_of(self._access.newest_view.tree).age_s:
             expired = version
+        expired = min(expired, head_of(self._access.newest_view.tree).oldest_logical or expired)
         reached = not_past_transactions(expired, await self._oldest_once_applied(version))
         sweep = self.sweep(max(reached, watermark(self._access.newest_view)))
         await self.remove(sweep, Sweep.ranges, is_urgent=True)
