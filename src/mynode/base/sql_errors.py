@@ -420,6 +420,10 @@ class ForeignKeyViolationError(SqlError):
     sqlstate = "23503"
 
 
+class RestrictViolationError(ForeignKeyViolationError):
+    sqlstate = "23001"
+
+
 class InvalidForeignKeyError(SqlError):
     sqlstate = "42830"
 

@@ -31,6 +31,8 @@ columns can have a comment. Primary keys and indexes can also have a constraint_
 have triggers (`routines`). Schemas and databases can have default_grants (creator, kind, grants).
 
 Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary (default: false), and views options.
+Checks and foreign keys can have is_enforced (default: true), checks no_inherit, and keys and indexes has_period.
+Columns can have null_constraint (name, not_valid, no_inherit, comment) and virtual.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
 Indexes can have operators, may_defer, routine_copies and rules (pairs of a subject and a version).
 Tables can have partitioning (strategy, keys, revision, rules) and partition (parent, kinds, values).
@@ -70,6 +72,7 @@ from mynode.relation.schema import (
     Index,
     KeyColumn,
     Locale,
+    NotNull,
     OnCommit,
     Partition,
     Partitioning,
@@ -136,11 +139,7 @@ def encode_table(table: Table) -> bytes:
                 "slots": table.slots,
                 "shortest_record": None if table.shortest_record == table.slots else table.shortest_record,
                 "primary_key": primary_key and _encode_primary_key(primary_key),
-                "checks": [
-                    _commented({"name": check.name, "condition": check.condition}, check)
-                    | ({"not_valid": True} if check.not_valid else {})
-                    for check in table.checks
-                ],
+                "checks": list(map(_encode_check, table.checks)),
                 "foreign_keys": [_encode_foreign_key(foreign_key) for foreign_key in table.foreign_keys],
                 "referenced_by": table.referenced_by,
                 "indexes": [_encode_index(index) for index in table.indexes],
@@ -401,6 +400,8 @@ def _encode_column(column: Column, table: RelationKey) -> _Fields:
             "first_number": sequence and sequence == usual and sequence.first != 1 and sequence.first,
             "sequence": sequence and sequence != usual and _sequence_fields(sequence),
             "generated": column.generated,
+            "virtual": column.is_virtual,
+            "null_constraint": column.null_constraint and astuple(column.null_constraint),
             "spaces": BPCHAR in uncollated(column.type).parts() and not column.drops_spaces,
         },
         required=("slot",),
@@ -425,6 +426,8 @@ def _decode_column(fields: _Fields, table: RelationKey) -> Column:
         None if missing is None else decode_record(missing)[0],
         fields.get("comment"),
         fields.get("generated"),
+        null_constraint=NotNull(*fields["null_constraint"]) if "null_constraint" in fields else None,
+        is_virtual="virtual" in fields,
     )
     if "spaces" not in fields and BPCHAR in uncollated(column.type).parts():
         column = replace(column, drops_spaces=True)
@@ -535,6 +538,15 @@ def _decode_type(text: str | _Fields) -> SqlType:
     return found or unreachable(f"a catalog record has the unknown type {text}")
 
 
+def _encode_check(check: Check) -> _Fields:
+    flags = {field: True for field in ("not_valid", "no_inherit") if getattr(check, field)}
+    return _commented({"name": check.name, "condition": check.condition}, check) | flags | _unless_enforced(check)
+
+
+def _unless_enforced(constraint: Check | ForeignKey) -> _Fields:
+    return {} if constraint.is_enforced else {"is_enforced": False}
+
+
 def _encode_foreign_key(foreign_key: ForeignKey) -> _Fields:
     fields: _Fields = {
         "name": foreign_key.name,
@@ -545,10 +557,10 @@ def _encode_foreign_key(foreign_key: ForeignKey) -> _Fields:
     for field, action in (("on_delete", foreign_key.on_delete), ("on_update", foreign_key.on_update)):
         if action is not ReferentialAction.NO_ACTION:
             fields[field] = action.value
-    for field in ("match_full", "deferrable", "deferred", "not_valid", "set_on_delete"):
+    for field in ("match_full", "deferrable", "deferred", "not_valid", "set_on_delete", "has_period"):
         if value := getattr(foreign_key, field):
             fields[field] = value
-    return _commented(fields, foreign_key)
+    return _commented(fields, foreign_key) | _unless_enforced(foreign_key)
 
 
 def _decode_foreign_key(fields: _Fields) -> ForeignKey:
@@ -568,6 +580,8 @@ def _decode_foreign_key(fields: _Fields) -> ForeignKey:
         fields.get("deferred", False),
         fields.get("not_valid", False),
         fields.get("set_on_delete", ()),
+        fields.get("is_enforced", True),
+        fields.get("has_period", False),
     )
 
 
@@ -608,6 +622,7 @@ def _encode_index(index: Index) -> _Fields:
             "inverted": index.is_inverted,
             "operators": index.operators,
             "may_defer": index.may_defer,
+            "has_period": index.has_period,
             "first_id": index.first_id,
             "routine_copies": index.routine_copies,
             "rules": index.rules,
@@ -638,6 +653,7 @@ def _decode_index(fields: _Fields) -> Index:
         operators=fields.get("operators", ()),
         first_id=fields.get("first_id", NO_ID),
         may_defer=fields.get("may_defer", False),
+        has_period=fields.get("has_period", False),
         routine_copies=fields.get("routine_copies", b""),
         rules=fields.get("rules", ()),
         searched_with=decode_additions(fields.get("searched_with")),

@@ -29,9 +29,10 @@ from typing import Any, Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import ExclusionViolationError
+from mynode.base.sql_errors import CheckViolationError, ExclusionViolationError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_SHARE, Modes, Predicate
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.computed import Compute
@@ -51,7 +52,7 @@ from mynode.values.key_codec import (
     encode_key,
     encode_value,
 )
-from mynode.values.ranges import Multirange, Range, are_adjacent, overlap
+from mynode.values.ranges import Multirange, Range, are_adjacent, common, gaps, overlap, united
 from mynode.values.types import Row, Value
 
 _Interval: TypeAlias = tuple[int, int]
@@ -126,6 +127,7 @@ class IntervalEntries(IndexEntries):
     def add(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Add the row's entry. Raises `ExclusionViolationError`, unless the statement checks it at its end."""
         self._check_comparable(row)
+        self._check_period(row)
         for key in self.keys(row, row_key):
             transaction.put(key, row_key)
             if self.index.deferrable and transaction.postponed is not None:
@@ -135,6 +137,7 @@ class IntervalEntries(IndexEntries):
 
     def add_existing(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Like `add`, for a row that is older than the constraint."""
+        self._check_period(row)
         for key in self.keys(row, row_key):
             transaction.put(key, row_key)
             self._check_row(transaction, row, row_key, is_new=False)
@@ -157,7 +160,35 @@ class IntervalEntries(IndexEntries):
 
     def differs(self, old: Row, new: Row) -> bool:
         """Whether the two rows have different values in the constraint."""
+        if self.index.has_period and old[self._columns[-1]] != new[self._columns[-1]]:  # It may have become empty.
+            return True
         return self._values(old) != self._values(new)
+
+    def covers(self, transaction: Transaction, row: Row) -> bool:
+        """For a key WITHOUT OVERLAPS: whether the rows with the same key cover this one's period together.
+
+        If so, they are read and locked, so that none of them can change until the transaction ends.
+        """
+        if (values := self._values(row)) is None:
+            return False
+        group, period = self._group(values), _period(values)
+        search = _Overlapping(group, *_interval(period)).rows(transaction.for_search())
+        found = {key: self._values(self._decode(record)) for key in search if (record := transaction.read_again(key))}
+        periods = {key: _period(other) for key, other in found.items() if other and overlap(_period(other), period)}
+        uncovered = gaps(united(part for each in periods.values() for part in each.parts).parts)
+        if next(common(uncovered, period.parts), None) is not None:
+            return False
+        transaction.rely_on(periods)
+        for key in periods:
+            transaction.notes.need(key, FOR_SHARE)
+        return True
+
+    def _check_period(self, row: Row) -> None:
+        """An empty period overlaps nothing, so it would make a key ambiguous."""
+        period = row[self._columns[-1]] if self.index.has_period else None
+        if isinstance(period, (Range, Multirange)) and not period.parts:
+            column, table = self._table.columns[self._columns[-1]].name, self._table.name
+            raise CheckViolationError(f'empty WITHOUT OVERLAPS value found in column "{column}" in relation "{table}"')
 
     def _values(self, row: Row) -> Row | None:
         if self.index.expressions:
@@ -225,6 +256,10 @@ class IntervalEntries(IndexEntries):
                     )
                 ):
                     yield row_key, other
+
+
+def _period(values: Row) -> Range | Multirange:
+    return last if isinstance(last := values[-1], (Range, Multirange)) else unreachable("a period is a range")
 
 
 def overlapping(group: bytes, ranges: Range | Multirange) -> Search:

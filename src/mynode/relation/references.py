@@ -12,6 +12,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
+from dataclasses import replace
 from itertools import compress
 from typing import Final
 
@@ -31,6 +32,7 @@ from mynode.relation.schema import ForeignKey, Table
 from mynode.values.nans import canonical
 from mynode.values.text import parse_text
 from mynode.values.types import Row, SqlType, Value, holds_nan, holds_the_same, uncollated
+lazy from mynode.relation import interval_index
 
 _AHEAD: Final = 16
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
@@ -44,6 +46,19 @@ def unique_ordinals(table: Table) -> Iterator[tuple[int, ...]]:
     for index in table.indexes:
         if index.is_unique and index.is_ready and not index.expressions:
             yield tuple(column.ordinal for column in index.columns)
+
+
+def referable_columns(table: Table) -> list[tuple[frozenset[str], bool]]:
+    """For each key that a foreign key may refer to: the names of its columns, and whether it has a period."""
+    keys = [(key, False) for key in unique_ordinals(table)]
+    temporal = (index for index in table.indexes if index.has_period and index.is_ready and not index.deferrable)
+    keys += [(tuple(each.ordinal for each in index.columns), True) for index in temporal]
+    return [(frozenset(table.columns[ordinal].name for ordinal in key), has_period) for key, has_period in keys]
+
+
+def has_referenced_key(parent: Table, key: ForeignKey) -> bool:
+    """Whether the table has the unique key that this foreign key needs."""
+    return (frozenset(key.referenced), key.has_period) in referable_columns(parent)
 
 
 def _picker(table: Table, ordinals: Sequence[int]) -> Callable[[Row], Row]:
@@ -134,11 +149,12 @@ class Reference:
         """
         primary_key = self.parent.table.primary_key
         wanted = set(self.parent_columns)
-        if primary_key is not None and set(primary_key.columns) == wanted:
+        has_period = self.foreign_key.has_period
+        if primary_key is not None and set(primary_key.columns) == wanted and not has_period:
             return tuple(self.parent_columns.index(ordinal) for ordinal in primary_key.columns), None
         for entries in self.parent.indexes:
             if (
-                entries.index.is_unique
+                (entries.index.has_period if has_period else entries.index.is_unique)
                 and entries.index.is_ready
                 and not entries.index.expressions
                 and {column.ordinal for column in entries.index.columns} == wanted
@@ -218,7 +234,10 @@ class Reference:
             row: list[Value] = [None] * len(self.parent.table.columns)
             for ordinal, value in zip(self.parent_columns, values, strict=True):
                 row[ordinal] = value
-            found = self._index.has(transaction, tuple(row), locks=True)
+            if self.foreign_key.has_period and isinstance(self._index, interval_index.IntervalEntries):
+                found = self._index.covers(transaction, tuple(row))
+            else:
+                found = self._index.has(transaction, tuple(row), locks=True)
         if not found:  # Whoever has locked the whole table may be adding the row.
             transaction.notes.use(self.parent.low, ROW_SHARE)
         return found
@@ -232,7 +251,13 @@ class Reference:
         return None
 
     def children(self, transaction: Transaction, wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
-        """The keys and rows of the children that refer to a parent with one of the `wanted` values."""
+        """The keys and rows of the children that refer to a parent with one of the `wanted` values.
+
+        With a PERIOD, a child can have several parents. It counts only if those that are left do not cover it.
+        """
+        if self.foreign_key.has_period:
+            yield from self._uncovered(transaction, wanted)
+            return
         transaction.notes.use(self.child.low, ROW_SHARE)
         if self._path is None:
             yield from self._scanned(transaction, frozenset(wanted))
@@ -247,6 +272,19 @@ class Reference:
             own = values if self._as_in_child is None else self._as_in_child(values)
             prefix = encode([own[number] for number in order])
             yield from self._matching(path.rows_with(transaction, prefix, ahead=_AHEAD), {values: wanted[values]})
+
+    def _uncovered(self, transaction: Transaction, wanted: Iterable[Row]) -> Iterator[tuple[bytes, Row]]:
+        key = self.foreign_key
+        plain = replace(key, columns=key.columns[:-1], referenced=key.referenced[:-1], has_period=False)
+        periods: dict[Row, list[Value]] = {}
+        for values in wanted:
+            periods.setdefault(values[:-1], []).append(values[-1])
+        overlaps = interval_index.OPERATORS["&&"]
+        for row_key, row in _OfChildren(plain, self.child, self.parent).children(transaction, periods):
+            if (values := self.of_child(row)) is not None:
+                is_near = any(each == values[-1] or overlaps(each, values[-1]) for each in periods[values[:-1]])
+                if is_near and not self.has_parent(transaction, values):
+                    yield row_key, row
 
     def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:
         """Without an index. Only the rows that match are decoded in full."""
@@ -274,3 +312,12 @@ class Reference:
             row = decode(record)
             if self.of_child(row) in wanted:
                 yield key, row
+
+
+class _OfChildren(Reference):
+    """Only finds `children`, so its columns need not be unique in the parent."""
+
+    __slots__ = ()
+
+    def _unique_key(self) -> tuple[tuple[int, ...], IndexEntries | None]:
+        return (), None

@@ -13,6 +13,7 @@ from typing import ClassVar, Final
 
 from mynode.base.frozen import Frozen
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
+from mynode.relation.constraint_names import default_names
 from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import PUBLIC, RelationKey, relation_key
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants, Grant
@@ -113,11 +114,20 @@ def _has_no_length(type_: SqlType) -> bool:
     return uncollated(type_.element or type_) is BPCHAR
 
 
+class NotNull(Frozen):
+    """A column's NOT NULL constraint. Older rows can violate it if it is `not_valid`. `no_inherit` has no effect."""
+
+    name: str
+    not_valid: bool = False
+    no_inherit: bool = False
+    comment: str | None = None
+
+
 class Column(Frozen):
     """A column of a table.
 
     Attributes:
-        not_null: also set for identity columns and for the columns of the primary key.
+        not_null: no row has NULL in it. Also set for identity columns and for the columns of the primary key.
         slot: the index of the column's value in a row's record; see `records`.
         default: the expression for rows without a value in this column; None means NULL.
         generated: the expression that computes a generated column from others of the same row.
@@ -126,6 +136,8 @@ class Column(Frozen):
         missing: the column's value in rows that were written before the column was added.
         comment: set by COMMENT ON.
         drops_spaces: a `bpchar` without a length loses its trailing spaces, because the column is older than 0.4.0.
+        null_constraint: a `not_null` column that is older than 0.4.0 has none; see `Table.not_nulls`.
+        is_virtual: the `generated` value is computed when it is read. Records have NULL instead.
     """
 
     name: str
@@ -140,6 +152,17 @@ class Column(Frozen):
     generated: str | None = None
     domain: UserType | None = None
     drops_spaces: bool = False
+    null_constraint: NotNull | None = None
+    is_virtual: bool = False
+
+    @property
+    def refuses_null(self) -> bool:
+        """Whether new rows must have a value in it."""
+        return self.not_null or self.null_constraint is not None
+
+    def with_not_null(self, constraint: NotNull | None) -> Column:
+        """The column with this constraint, or with none."""
+        return replace(self, not_null=constraint is not None and not constraint.not_valid, null_constraint=constraint)
 
     @property
     def is_converted(self) -> bool:
@@ -195,8 +218,9 @@ class Index(Frozen):
         deferred: the constraint is INITIALLY DEFERRED.
         included: ordinals of the columns of INCLUDE, which have no effect.
         nulls_are_equal: NULLS NOT DISTINCT: a NULL conflicts with another NULL.
-        is_primary: the constraint is a DEFERRABLE PRIMARY KEY. Rows cannot be stored by such a key, because a
-            transaction can hold duplicates. So the table has no `PrimaryKey`, and only clients see this one.
+        is_primary: the constraint is a PRIMARY KEY that is DEFERRABLE or `has_period`. Rows cannot be stored by such a
+            key. So the table has no `PrimaryKey`, and only clients see this one.
+        has_period: the exclusion constraint is written as a key whose last column is WITHOUT OVERLAPS.
         method: the name after USING. With `classes`, it decides which terms an inverted index has.
         searched_with: copies of the extensions and text search objects that its expressions use, so that its entries
             do not depend on the catalog.
@@ -230,6 +254,7 @@ class Index(Frozen):
     routine_copies: bytes = b""
     rules: Rules = ()
     first_id: int = NO_ID
+    has_period: bool = False
 
     @property
     def oid(self) -> int:
@@ -273,12 +298,20 @@ class Index(Frozen):
 
 
 class Check(Frozen):
-    """A condition that must not be FALSE for any row. Older rows can violate it if it is `not_valid`."""
+    """A condition that must not be FALSE for any row.
+
+    Attributes:
+        not_valid: older rows can violate it. Always set if it is not enforced.
+        is_enforced: false for NOT ENFORCED: new rows are not checked either.
+        no_inherit: has no effect.
+    """
 
     name: str
     condition: str
     comment: str | None = None
     not_valid: bool = False
+    is_enforced: bool = True
+    no_inherit: bool = False
 
 
 class ForeignKey(Frozen):
@@ -293,6 +326,8 @@ class ForeignKey(Frozen):
         deferred: the check is deferred by default.
         not_valid: the rows that existed when it was added were not checked.
         set_on_delete: which of `columns` ON DELETE SET NULL or SET DEFAULT changes, counted from 0; empty for all.
+        is_enforced: as for a `Check`. Without it, the key causes no actions either.
+        has_period: the last column is a PERIOD, which the periods of the referenced rows must cover together.
     """
 
     name: str
@@ -307,6 +342,12 @@ class ForeignKey(Frozen):
     deferred: bool = False
     not_valid: bool = False
     set_on_delete: tuple[int, ...] = ()
+    is_enforced: bool = True
+    has_period: bool = False
+
+
+type RowConstraint = Check | ForeignKey | NotNull
+"""The constraints that have no index, and can be NOT VALID."""
 
 
 class OnCommit(Enum):
@@ -492,11 +533,58 @@ class Table(Frozen):
 
     def constraint_names(self) -> Iterator[str]:
         """The names of all constraints. Each name occurs only once."""
+        yield from self._other_names()
+        yield from (constraint.name for constraint in self.not_nulls().values())
+
+    def _other_names(self) -> Iterator[str]:
         if self.primary_key is not None:
             yield self.primary_key.name
         yield from (index.name for index in self.indexes if index.is_constraint)
         yield from (check.name for check in self.checks)
         yield from (foreign_key.name for foreign_key in self.foreign_keys)
+
+    def not_nulls(self) -> dict[int, NotNull]:
+        """The NOT NULL constraints by the ordinals of their columns. Those that have no name get a default one."""
+        found = {at: column.null_constraint for at, column in enumerate(self.columns) if column.null_constraint}
+        unnamed = [at for at, column in enumerate(self.columns) if column.not_null and at not in found]
+        taken = {*self._other_names(), *(each.name for each in found.values())} if unnamed else set()
+        for ordinal in unnamed:
+            names = default_names(self.name, [self.columns[ordinal].name], "not_null")
+            found[ordinal] = NotNull(next(name for name in names if name not in taken))
+            taken.add(found[ordinal].name)
+        return found
+
+    def with_not_nulls_named(self) -> Table:
+        """The table with its `not_nulls` stored in its columns, so that they keep their names when others change."""
+        named = self.not_nulls()
+        return replace(self, columns=tuple(each.with_not_null(named.get(at)) for at, each in enumerate(self.columns)))
+
+    def row_constraint(self, name: str) -> RowConstraint | None:
+        """The check, foreign key or NOT NULL constraint of this name, if the table has one."""
+        found: tuple[RowConstraint, ...] = (*self.checks, *self.foreign_keys, *self.not_nulls().values())
+        return next((each for each in found if each.name == name), None)
+
+    def with_constraint(self, name: str, new: RowConstraint | None) -> Table:
+        """The table with its `row_constraint` of this name replaced by another of the same kind, or removed."""
+
+        def replaced[C: RowConstraint](parts: tuple[C, ...]) -> tuple[C, ...]:
+            return tuple(
+                filter(
+                    None, (old if old.name != name else new if isinstance(new, type(old)) else None for old in parts)
+                )
+            )
+
+        columns = list(self.columns)
+        for ordinal, old in self.not_nulls().items():
+            columns[ordinal] = columns[ordinal].with_not_null(next(iter(replaced((old,))), None))
+        return replace(
+            self, columns=tuple(columns), checks=replaced(self.checks), foreign_keys=replaced(self.foreign_keys)
+        )
+
+    @property
+    def enforced_keys(self) -> list[ForeignKey]:
+        """The foreign keys that changes of rows must obey."""
+        return [key for key in self.foreign_keys if key.is_enforced]
 
     def index(self, name: str) -> Index | None:
         """The index of this name, if it is one of the table's."""

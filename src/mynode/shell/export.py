@@ -75,7 +75,8 @@ _COLUMNS: Final = f"""SELECT attrelid::text, quote_ident(attname), {_COLUMN_TYPE
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum"""
 _CONSTRAINTS: Final = """SELECT conrelid::text, quote_ident(conname), contype, pg_get_constraintdef(oid)
-    FROM pg_constraint WHERE conislocal OR (convalidated AND contype <> 'f') ORDER BY contype = 'p' DESC, conname"""
+    FROM pg_constraint WHERE conislocal OR (contype <> 'f' AND pg_get_constraintdef(oid) NOT LIKE '% NOT VALID')
+    ORDER BY contype = 'p' DESC, conname"""
 _INDEXES: Final = """SELECT indrelid::text, pg_get_indexdef(indexrelid) FROM pg_index
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = indexrelid AND contype IN ('p', 'u', 'x'))
     ORDER BY indexrelid"""
@@ -446,18 +447,24 @@ def _table(
     name: str, identities: dict[str, str], columns: list[tuple[str, ...]], constraints: list[tuple[str, ...]]
 ) -> _Table:
     parts, after = [], []
+    bare = name.rpartition(".")[2].strip('"')
+    usual = {(f"{bare}_{column.strip('"')}_not_null", "n", f"NOT NULL {column}") for column, *_ in columns}
+    constraints = [each for each in constraints if (each[0].strip('"'), *each[1:]) not in usual]
+    named = {
+        text.removesuffix(" NOT VALID").removesuffix(" NO INHERIT") for _, kind, text in constraints if kind == "n"
+    }
     for column, type_name, not_null, identity, generated, default in columns:
         value = f" DEFAULT {default}" if default else ""
         if generated:
-            value = f" GENERATED ALWAYS AS ({default}) STORED"
+            value = f" GENERATED ALWAYS AS ({default}) {'VIRTUAL' if generated == 'v' else 'STORED'}"
         if identity:
             value = f" GENERATED {'ALWAYS' if identity == 'a' else 'BY DEFAULT'} AS IDENTITY"
             value += f"\n        ({identities[f'{name}.{column}']})"
-        parts.append(f"{column} {type_name}{value}{not_null}")
+        parts.append(f"{column} {type_name}{value}{'' if f'NOT NULL {column}' in named else not_null}")
     for constraint, kind, definition in constraints:
         if kind == "f" or definition.endswith(" NOT VALID"):
             after.append(f"ALTER TABLE {name} ADD CONSTRAINT {constraint} {definition}")
-        elif kind in ("p", "u", "x", "c"):
+        elif kind in ("p", "u", "x", "c", "n"):
             parts.append(f"CONSTRAINT {constraint} {definition}")
     create = f"CREATE TABLE {name} (" + ",".join(f"\n    {part}" for part in parts) + "\n)"
     copied = [column for column, _, _, _, generated, _ in columns if not generated]

@@ -86,6 +86,7 @@ select regexp_replace(pg_get_viewdef(oid, true), '\s+', ' ', 'g') from pg_class 
 select conname, pg_get_constraintdef(oid) from pg_constraint where connamespace='r'::regnamespace order by 1;
 --> [pc|CHECK ((((p).m < 100) OR (p = '(200,sad)'::o.pair)))]
 --> [pos_check|CHECK (((VALUE > 0) AND ((VALUE)::text <> ('ok'::r.feeling)::text)))]
+--> [t_id_not_null|NOT NULL id]
 --> [t_m_check|CHECK ((mm <> 'ok'::r.feeling))]
 --> [t_pkey|PRIMARY KEY (id)]
 select indexdef from pg_indexes where schemaname='r' order by indexname;

@@ -96,7 +96,7 @@ def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
             bind = partial(bind_generated, column=column, table=table, columns=columns, ids=ids)
             generated.append((ordinal, bound(column.generated, bind, table, in_utc=True)))
     checks += domain_rules(table, columns, ids)
-    for check in sorted(table.checks, key=lambda check: check.name):
+    for check in sorted((each for each in table.checks if each.is_enforced), key=lambda check: check.name):
         condition = bound(check.condition, lambda tree: bind_check(tree, table, columns, ids), table)
         checks.append(plan.CheckRule(check.name, condition))
     if table.partition is not None:

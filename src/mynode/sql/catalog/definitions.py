@@ -13,6 +13,7 @@ from mynode.relation.schema import (
     ForeignKey,
     Identity,
     Index,
+    NotNull,
     PrimaryKey,
     ReferentialAction,
     Table,
@@ -89,7 +90,9 @@ def index_condition(table: Table, index: Index | PrimaryKey, *, pretty: bool = F
 
 def is_unique(index: Index | PrimaryKey) -> bool:
     """Whether clients see it as a unique index, as they do that of a deferrable UNIQUE constraint."""
-    return isinstance(index, PrimaryKey) or index.is_unique or (index.is_constraint and not index.is_exclusion)
+    if isinstance(index, PrimaryKey):
+        return True
+    return index.is_unique or index.has_period or (index.is_constraint and not index.is_exclusion)
 
 
 def index_definition(relation: Relation, column: int = 0, *, pretty: bool = False) -> str:
@@ -124,7 +127,13 @@ def check_condition_text(check: Check, of: Table | UserType, *, pretty: bool = F
 
 def check_definition(check: Check, of: Table | UserType, *, pretty: bool) -> str:
     """The same as `constraint_definition`, for a CHECK of a table or domain."""
-    return f"CHECK ({check_condition_text(check, of, pretty=pretty)}){' NOT VALID' * check.not_valid}"
+    return (
+        f"CHECK ({check_condition_text(check, of, pretty=pretty)}){' NO INHERIT' * check.no_inherit}{_validity(check)}"
+    )
+
+
+def _validity(constraint: Check | ForeignKey) -> str:
+    return " NOT VALID" * constraint.not_valid if constraint.is_enforced else " NOT ENFORCED"
 
 
 def stored_text(text: str, table: Table | None, *, pretty: bool = False) -> str:
@@ -161,17 +170,21 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
     match constraint.of:
         case PrimaryKey() as key:
             return f"PRIMARY KEY ({_names(table, key.columns)})"
-        case Index(is_exclusion=True) as index:
+        case NotNull() as own:
+            names = _names(table, (ordinal for ordinal, each in table.not_nulls().items() if each == own))
+            return f"NOT NULL {names}{' NO INHERIT' * own.no_inherit}{' NOT VALID' * own.not_valid}"
+        case Index(is_exclusion=True, has_period=False) as index:
             return ranges.exclusion_text(table, index, pretty=pretty) + _modes(index)
         case Index() as index:
             words = "PRIMARY KEY" if index.is_primary else "UNIQUE" + _nulls(index)
             included = f" INCLUDE ({_names(table, index.included)})" if index.included else ""
-            return f"{words} ({_names(table, (column.ordinal for column in index.columns))}){included}{_modes(index)}"
+            names = _names(table, (column.ordinal for column in index.columns))
+            return f"{words} ({names}{' WITHOUT OVERLAPS' * index.has_period}){included}{_modes(index)}"
         case Check() as check:
             return check_definition(check, table, pretty=pretty)
         case ForeignKey() as foreign:
-            columns = _names(table, foreign.columns)
-            referenced = ", ".join(map(quoted, foreign.referenced))
+            columns = _key_names([table.columns[ordinal].name for ordinal in foreign.columns], foreign)
+            referenced = _key_names(foreign.referenced, foreign)
             text = f"FOREIGN KEY ({columns}) REFERENCES {shown(foreign.table)}({referenced})"
             text += " MATCH FULL" if foreign.match_full else ""
             for event, action in (("UPDATE", foreign.on_update), ("DELETE", foreign.on_delete)):
@@ -180,7 +193,11 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             if foreign.set_on_delete:
                 names = (quoted(table.columns[foreign.columns[each]].name) for each in foreign.set_on_delete)
                 text += f" ({', '.join(names)})"
-            return text + _modes(foreign) + " NOT VALID" * foreign.not_valid
+            return text + _modes(foreign) + _validity(foreign)
+
+
+def _key_names(names: Sequence[str], key: ForeignKey) -> str:
+    return ", ".join([*map(quoted, names[:-1]), "PERIOD " * key.has_period + quoted(names[-1])])
 
 
 def _nulls(index: Index | PrimaryKey) -> str:

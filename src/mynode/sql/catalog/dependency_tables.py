@@ -13,7 +13,18 @@ from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.definitions import KEY, Definition, Use, is_bound, uses_in
 from mynode.relation.dependencies import object_with
 from mynode.relation.routines import Routine
-from mynode.relation.schema import Check, ForeignKey, Identity, Index, PrimaryKey, Schema, Table, UserType, View
+from mynode.relation.schema import (
+    Check,
+    ForeignKey,
+    Identity,
+    Index,
+    NotNull,
+    PrimaryKey,
+    Schema,
+    Table,
+    UserType,
+    View,
+)
 from mynode.sql.catalog.definitions import columns_of
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import CatalogObjects
@@ -163,7 +174,7 @@ def _of_constraints(objects: CatalogObjects) -> Iterator[Row]:
                 if column.name in of.referenced:
                     yield CONSTRAINT_OID, oid, 0, CLASS_OID, objects.oid_of(of.table), number, _NORMAL
             yield CONSTRAINT_OID, oid, 0, CLASS_OID, constraint.index, 0, _NORMAL
-        else:
+        elif not isinstance(of, NotNull):
             yield CLASS_OID, constraint.index, 0, CONSTRAINT_OID, oid, 0, _INTERNAL
             texts = [Definition(constraint.table, of, text) for text in of.expressions] if isinstance(of, Index) else []
             yield from ((CONSTRAINT_OID, oid, 0, *needed) for each in texts for needed in needed_by(each, objects))

@@ -116,7 +116,7 @@ def _column_rows(objects: CatalogObjects) -> Iterator[Row]:
             column.name,
             number,
             default,
-            _yes(not column.not_null),
+            _yes(not column.refuses_null),
             *_type_columns(catalog, column.type),
             *_identity_columns(column),
             "NEVER" if generation is None else "ALWAYS",
@@ -272,6 +272,7 @@ class _Constraint(Frozen):
     Attributes:
         columns: the ordinals of its columns, if it is a key.
         used: the table and the columns that it needs.
+        condition: the text of a CHECK, as which a NOT NULL constraint counts too. It is made when it is needed.
     """
 
     table: Table
@@ -280,7 +281,8 @@ class _Constraint(Frozen):
     columns: tuple[int, ...]
     used: tuple[RelationKey, tuple[str, ...]]
     foreign_key: ForeignKey | None = None
-    condition: str | None = None
+    condition: Callable[[], str] | None = None
+    is_enforced: bool = True
 
     @property
     def key(self) -> RelationKey:
@@ -309,7 +311,7 @@ def _constraints(tables: Iterable[Table]) -> Iterator[_Constraint]:
         if key is not None:
             yield _key(table, key.name, "PRIMARY KEY", key.columns)
         for index in table.indexes:
-            if index.is_constraint and not index.is_exclusion:
+            if index.has_period or (index.is_constraint and not index.is_exclusion):
                 yield _key(
                     table,
                     index.name,
@@ -318,10 +320,17 @@ def _constraints(tables: Iterable[Table]) -> Iterator[_Constraint]:
                 )
         for foreign in table.foreign_keys:
             used = (foreign.table, foreign.referenced)
-            yield _Constraint(table, foreign.name, "FOREIGN KEY", foreign.columns, used, foreign_key=foreign)
+            yield _Constraint(
+                table, foreign.name, "FOREIGN KEY", foreign.columns, used, foreign, None, foreign.is_enforced
+            )
         for check in table.checks:
             used = (table.key, tuple(table.columns[ordinal].name for ordinal in own_columns(check.condition, table)))
-            yield _Constraint(table, check.name, "CHECK", (), used, condition=check.condition)
+            text = partial(stored_text, check.condition, table)
+            yield _Constraint(table, check.name, "CHECK", (), used, None, text, check.is_enforced)
+        for ordinal, not_null in table.not_nulls().items():
+            name = table.columns[ordinal].name
+            text = partial("{} IS NOT NULL".format, name)
+            yield _Constraint(table, not_null.name, "CHECK", (), (table.key, (name,)), None, text)
 
 
 def _key(table: Table, name: str, kind: str, columns: tuple[int, ...]) -> _Constraint:
@@ -333,15 +342,16 @@ def _key(table: Table, name: str, kind: str, columns: tuple[int, ...]) -> _Const
 def _table_constraint_rows(objects: CatalogObjects) -> Iterator[Row]:
     catalog = objects.catalog
     for constraint in _constraints(objects.listed(Table)):
-        of = constraint.table.index(constraint.name) if constraint.kind == "UNIQUE" else constraint.foreign_key
+        index = constraint.table.index(constraint.name) if constraint.kind in ("UNIQUE", "PRIMARY KEY") else None
+        of = index or constraint.foreign_key
         modes = ("NO", "NO") if of is None else (_yes(of.deferrable), _yes(of.deferred))
         yield (
             *_of(catalog, constraint.key),
             *_of(catalog, constraint.table.key),
             constraint.kind,
             *modes,
-            "YES",
-            "YES" if constraint.kind == "UNIQUE" else None,
+            _yes(constraint.is_enforced),
+            _yes(not index.nulls_are_equal) if index and not index.is_primary else None,
         )
 
 
@@ -394,10 +404,10 @@ def _referenced_key(catalog: Catalog, foreign: ForeignKey) -> _Constraint | None
 def _check_rows(catalog: Catalog) -> Iterator[Row]:
     for constraint in _constraints(catalog.tables.values()):
         if constraint.condition is not None:
-            yield (*_of(catalog, constraint.key), f"({stored_text(constraint.condition, constraint.table)})")
+            yield (*_of(catalog, constraint.key), constraint.condition())
     for names, domain in _domains(catalog):
         for check in domain.checks:
-            yield *names[:2], check.name, f"({check_condition_text(check, domain, pretty=False)})"
+            yield *names[:2], check.name, check_condition_text(check, domain, pretty=False)
 
 
 # --- the list of tables ----------------------------------------------------------------------------------------------

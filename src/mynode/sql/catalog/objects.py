@@ -25,11 +25,11 @@ from mynode.base.pausing import pause_if_due
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.names import RelationKey, full_path, name_of, real_schema, relation_key, schema_of
 from mynode.relation.schema import (
-    Check,
     ForeignKey,
     Index,
     KeyColumn,
     PrimaryKey,
+    RowConstraint,
     Schema,
     Sequence,
     Table,
@@ -71,7 +71,8 @@ class Constraint(Frozen):
     """An object with a row in `pg_constraint`.
 
     Attributes:
-        kind: `p` for a primary key, `u` for UNIQUE, `x` for EXCLUDE, `f` for a foreign key, `c` for CHECK.
+        kind: `p` for a primary key, `u` for UNIQUE, `x` for EXCLUDE, `f` for a foreign key, `c` for CHECK, `n`
+            for NOT NULL.
         index: the oid of its index; for a foreign key, the unique index on the referenced columns; 0 for none.
     """
 
@@ -79,7 +80,7 @@ class Constraint(Frozen):
     kind: str
     table: Table
     index: int
-    of: PrimaryKey | Index | ForeignKey | Check
+    of: PrimaryKey | Index | RowConstraint
 
 
 class CatalogObjects:
@@ -230,7 +231,7 @@ class CatalogObjects:
                     oid = self.constraint_oid(table, index.name)
                     yield Constraint(
                         oid,
-                        "p" if index.is_primary else "x" if index.operators else "u",
+                        "p" if index.is_primary else "x" if index.operators and not index.has_period else "u",
                         table,
                         index.oid,
                         index,
@@ -240,6 +241,8 @@ class CatalogObjects:
                 yield Constraint(self.constraint_oid(table, foreign.name), "f", table, unique, foreign)
             for check in table.checks:
                 yield Constraint(self.constraint_oid(table, check.name), "c", table, 0, check)
+            for not_null in table.not_nulls().values():
+                yield Constraint(self.constraint_oid(table, not_null.name), "n", table, 0, not_null)
 
     def constraint_oid(self, table: Table, name: str) -> int:
         """The oid of a table's constraint."""
@@ -252,7 +255,7 @@ class CatalogObjects:
         if table.primary_key is not None and set(table.primary_key.columns) == wanted:
             return self.oid_of(relation_key(table.schema, table.primary_key.name))
         for index in table.indexes:
-            if index.is_unique and {column.ordinal for column in index.columns} == wanted:
+            if (index.is_unique or index.has_period) and {column.ordinal for column in index.columns} == wanted:
                 return index.oid
         return 0
 

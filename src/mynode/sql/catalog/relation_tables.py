@@ -15,8 +15,10 @@ from mynode.relation.schema import (
     ForeignKey,
     Identity,
     Index,
+    NotNull,
     PrimaryKey,
     ReferentialAction,
+    RowConstraint,
     Sequence,
     Table,
     View,
@@ -143,10 +145,10 @@ def _attributes(objects: CatalogObjects) -> Iterator[Row]:
                 known.by_value,
                 known.alignment,
                 known.storage,
-                column.not_null,
+                column.refuses_null,
                 has_default(column),
                 _IDENTITIES[column.identity],
-                "" if column.generated is None else "s",
+                "" if column.generated is None else "v" if column.is_virtual else "s",
                 True,
                 known.collation,
                 lists.get(column.slot),
@@ -231,7 +233,7 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
     for constraint in objects.constraints.values():
         pause_if_due()
         table, of = constraint.table, constraint.of
-        is_valid = not (isinstance(of, (Check, ForeignKey)) and of.not_valid)
+        is_valid = isinstance(of, (PrimaryKey, Index)) or not of.not_valid
         yield (
             constraint.oid,
             of.name,
@@ -242,29 +244,32 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
             constraint.index,
             *_referenced(of, objects),
             True,
-            constraint.kind != "c",
+            not isinstance(of, (Check, NotNull)) or of.no_inherit,
             tuple(ordinal + 1 for ordinal in constrained(of, table)),
             of.condition if isinstance(of, Check) else None,
             *((of.deferrable, of.deferred) if isinstance(of, (ForeignKey, Index)) else (False, False)),
             0,
-            True,
+            not isinstance(of, (Check, ForeignKey)) or of.is_enforced,
+            isinstance(of, (ForeignKey, Index)) and of.has_period,
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
         yield (
             oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0,
             *_referenced(check, objects),
-            True, False, None, check.condition, False, False, domain.oid, True,
+            True, False, None, check.condition, False, False, domain.oid, True, False,
         )  # fmt: skip
 
 
-def constrained(of: PrimaryKey | Index | ForeignKey | Check, table: Table) -> tuple[int, ...]:
+def constrained(of: PrimaryKey | Index | RowConstraint, table: Table) -> tuple[int, ...]:
     """The ordinals of the constraint's columns."""
     if isinstance(of, Check):
         return own_columns(of.condition, table)
+    if isinstance(of, NotNull):
+        return tuple(ordinal for ordinal, each in table.not_nulls().items() if each == of)
     return tuple(column.ordinal for column in of.columns) if isinstance(of, Index) else of.columns
 
 
-def _referenced(of: PrimaryKey | Index | ForeignKey | Check, objects: CatalogObjects) -> Row:
+def _referenced(of: PrimaryKey | Index | RowConstraint, objects: CatalogObjects) -> Row:
     """For a foreign key, the referenced table, the actions, MATCH, and the numbers of the referenced columns."""
     if not isinstance(of, ForeignKey):
         return 0, " ", " ", " ", None
@@ -353,7 +358,8 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_constraint": Filling(
         "oid conname connamespace contype convalidated conrelid conindid confrelid confupdtype confdeltype "
-        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid conenforced",
+        "confmatchtype confkey conislocal connoinherit conkey conbin condeferrable condeferred contypid "
+        "conenforced conperiod",
         _constraints,
         {"oid": by_oid, "conrelid": by_oid},
     ),

@@ -29,7 +29,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import FeatureNotSupportedError, ForeignKeyViolationError
+from mynode.base.sql_errors import FeatureNotSupportedError, ForeignKeyViolationError, RestrictViolationError
 from mynode.mvcc.locks import FOR_SHARE
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -92,7 +92,7 @@ class ForeignKeys:
             for rows in tables.values()
         )
         for child in sorted(tables.values(), key=lambda rows: rows.table.oid):
-            for foreign_key in child.table.foreign_keys:
+            for foreign_key in child.table.enforced_keys:
                 parent = tables.get(foreign_key.table)
                 if parent is None or child.table.partitioning is not None:
                     continue
@@ -274,7 +274,7 @@ class Consequences:
             return
         for moves in portions:
             if action is ReferentialAction.RESTRICT:
-                self._refuse(reference, moves)
+                self._refuse(reference, moves, is_restricted=True)
                 continue
             self._change_children(reference, action, moves)
             if action is ReferentialAction.SET_DEFAULT:
@@ -364,11 +364,18 @@ class Consequences:
             for noted in backlog.drain():
                 index.add(transaction, noted[:-1], key_of(noted))
 
-    def _refuse(self, reference: Reference, moves: Mapping[Row, object]) -> None:
+    def _refuse(self, reference: Reference, moves: Mapping[Row, object], *, is_restricted: bool = False) -> None:
         """Raises `ForeignKeyViolationError` if a row still refers to one of these values."""
         if (row := reference.first_child(self._transaction, moves)) is not None:
             parent, (name, child) = reference.parent.table.name, reference.names
             shown = reference.shown_parent(reference.of_child(row) or ())
+            if is_restricted:
+                raise RestrictViolationError(
+                    f'update or delete on table "{parent}" violates RESTRICT setting of foreign key constraint '
+                    f'"{name}" on table "{child}"',
+                    detail=f'Key {shown} is referenced from table "{child}".',
+                    subject=reference.subject,
+                )
             raise ForeignKeyViolationError(
                 f'update or delete on table "{parent}" violates foreign key constraint "{name}" on table "{child}"',
                 detail=f'Key {shown} is still referenced from table "{child}".',

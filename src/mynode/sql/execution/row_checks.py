@@ -52,7 +52,7 @@ def completed(rules: plan.RowRules) -> RowsFunction:
 
 
 def _constraint_check(rules: plan.RowRules) -> RowCheck:
-    ordinals = [ordinal for ordinal, column in enumerate(rules.table.columns) if column.not_null]
+    ordinals = [ordinal for ordinal, column in enumerate(rules.table.columns) if column.refuses_null]
     if not rules.checks:
 
         def check_nulls(rows: Sequence[Row], _: ExecutionContext) -> Sequence[Row]:

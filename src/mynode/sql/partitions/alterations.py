@@ -16,12 +16,13 @@ from mynode.base.sql_errors import (
     DuplicateObjectError,
     FeatureNotSupportedError,
     InvalidTableDefinitionError,
+    PrerequisiteStateError,
     WrongObjectTypeError,
     still_needed,
 )
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.records import encode_record
-from mynode.relation.schema import Check, ForeignKey, Index, Table
+from mynode.relation.schema import Check, NotNull, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
@@ -43,6 +44,7 @@ from mynode.sql.partitions.inheritance import (
 )
 from mynode.sql.partitions.tree import Node, forest, key_index
 from mynode.sql.partitions.tree import node_of as node_of
+from mynode.sql.schema.like import not_nulls_of
 from mynode.sql.syntax import ast
 
 _OF_COLUMNS: Final = (ast.DropColumn, ast.RenameColumn, ast.SetType, ast.DropExpression)
@@ -119,12 +121,15 @@ def _check_on_partition(action: ast.TableAlteration, node: Node, parent: Table) 
             verb = {ast.DropColumn: "drop", ast.RenameColumn: "rename"}.get(type(action), "alter")
             raise InvalidTableDefinitionError(f'cannot {verb} inherited column "{action.column.name}"')
         case ast.SetNotNull(column, False) if any(
-            each.not_null and each.name == column.name for each in parent.columns
+            each.refuses_null and each.name == column.name for each in parent.columns
         ):
             raise InvalidTableDefinitionError(f'column "{column.name}" is marked NOT NULL in parent table')
         case ast.DropConstraint(name) if inherited_from(name.name, node):
             message = f'cannot drop inherited constraint "{name.name}" of relation "{node.table.name}"'
             raise InvalidTableDefinitionError(message)
+        case ast.AlterConstraint(name) if inherited_from(name.name, node):
+            message = f'cannot alter constraint "{name.name}" on relation "{node.table.name}"'
+            raise PrerequisiteStateError(message, hint="You may alter the constraint it derives from instead.")
         case ast.RenameConstraint(name) if _is_check(name, parent):
             raise InvalidTableDefinitionError(f'cannot rename inherited constraint "{name.name}"')
 
@@ -133,17 +138,17 @@ def _check_only(action: ast.TableAlteration, node: Node) -> None:
     match action:
         case ast.AddConstraint(ast.ForeignKey()):
             raise WrongObjectTypeError(f'cannot use ONLY for foreign key on partitioned table "{node.table.name}"')
-        case ast.SetNotNull(column, True):
+        case ast.SetNotNull(column, True) | ast.AddConstraint(ast.NotNull(_, column)):
             _check_not_null([column], node)
             return
         case ast.AddConstraint(ast.PrimaryKey(_, columns) | ast.Unique(_, columns, is_primary=True)):
             _check_not_null(columns, node)
             return
-        case ast.AddConstraint(ast.Check()) | ast.AddColumn() | ast.SetNotNull():
+        case ast.AddConstraint(ast.Check()) | ast.AddColumn():
             pass
-        case ast.DropConstraint(name) | ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(
-            name, node.table
-        ):
+        case ast.RenameConstraint(name) if _is_check(name, node.table):
+            pass
+        case ast.ValidateConstraint(name) if (found := node.table.row_constraint(name.name)) and found.not_valid:
             pass
         case _ if not isinstance(action, _OF_COLUMNS):
             return
@@ -176,7 +181,7 @@ def check_not_in_key(table: Table, action: ast.DropColumn | ast.SetType) -> None
 
 
 def _is_check(name: ast.Identifier, table: Table) -> bool:
-    return any(check.name == name.name for check in table.checks)
+    return isinstance(table.row_constraint(name.name), (Check, NotNull))
 
 
 # --- what reaches the partitions --------------------------------------------------------------------------------------
@@ -190,11 +195,13 @@ def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: E
         added = iter(new_columns)
         for action in done.actions:
             match action:
+                case ast.DropConstraint(name) if only and _is_check(name, before.table):
+                    pass
                 case ast.DropConstraint(name) if name.name in links(child):
                     actions.append(
                         replace(action, constraint=replace(name, name=links(child)[name.name]), if_exists=True)
                     )
-                case ast.AlterConstraint(name) if name.name in links(child):
+                case ast.AlterConstraint(name) | ast.ValidateConstraint(name) if name.name in links(child):
                     actions.append(replace(action, constraint=replace(name, name=links(child)[name.name])))
                 case _ if only:
                     pass
@@ -202,14 +209,23 @@ def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: E
                     if definition.identity is not None:
                         message = "cannot recursively add identity column to table that has child tables"
                         raise InvalidTableDefinitionError(message)
-                    actions.append(replace(action, column=column, constraints=()))
-                case ast.RenameConstraint(name) | ast.ValidateConstraint(name) if _is_check(name, before.table):
+                    own = (each for each in not_nulls_of(done.table, 0) if each.column.name == column.name)
+                    actions.append(replace(action, column=column, constraints=tuple(own)))
+                case ast.RenameConstraint(name) if _is_check(name, before.table) and child.table.row_constraint(
+                    name.name
+                ):
                     actions.append(action)
                 case ast.DropColumn():
                     actions.append(replace(action, if_exists=True))
-                case _ if isinstance(action, (*_OF_COLUMNS, ast.SetDefault, ast.SetNotNull)):
+                case ast.SetNotNull(column_name, True) if not _refuses_null(child.table, column_name.name):
+                    pass  # It inherits the constraint with its name.
+                case _ if isinstance(action, (*_OF_COLUMNS, ast.SetDefault, ast.SetNotNull, ast.SetExpression)):
                     actions.append(action)
         alter(child.table, actions, context, text)
+
+
+def _refuses_null(table: Table, name: str) -> bool:
+    return any(column.name == name and column.refuses_null for column in table.columns)
 
 
 def _new_columns(done: plan.Alteration) -> Iterator[ast.ColumnDefinition | None]:
@@ -219,7 +235,7 @@ def _new_columns(done: plan.Alteration) -> Iterator[ast.ColumnDefinition | None]
         if column is None:
             yield None
         elif column.slot not in slots:
-            yield replace(column_definition(column, done.table, 0), default=None, not_null=False)
+            yield replace(column_definition(column, done.table, 0), default=None)
         else:
             yield column_definition(column, done.table, 0)
 
@@ -243,10 +259,6 @@ def _pass_on_new_parts(
                 raise DuplicateObjectError(
                     f'constraint "{check.name}" for relation "{child.table.name}" already exists'
                 )
-        if any(index.is_primary and index.name in new for index in indexes_of(table)):
-            nullable = {column.name for column in current(child.table, context).table.columns if not column.not_null}
-            keys = [column.name for column in table.columns if column.not_null and column.name in nullable]
-            alter(child.table, [ast.SetNotNull(ast.Identifier(key, 0), True, 0) for key in keys], context)
 
 
 def _check_new_parts(table: Table, before: Table | None, context: ExecutionContext) -> set[str]:
@@ -254,21 +266,20 @@ def _check_new_parts(table: Table, before: Table | None, context: ExecutionConte
     node, catalog = current(table, context), context.unrecorded_catalog()
     table = node.table
     check_unique_keys(node)
-    old: list[Index | Check | ForeignKey] = (
-        [] if before is None else [*indexes_of(before), *before.checks, *before.foreign_keys]
-    )
-    parts: list[Index | Check | ForeignKey] = [*indexes_of(table), *table.checks, *table.foreign_keys]
-    known = {(part.name, getattr(part, "id", None)) for part in old}
-    new = {part.name for part in parts if (part.name, getattr(part, "id", None)) not in known}
+    known = set() if before is None else _parts_of(before)
+    new = {name for name, _ in _parts_of(table) - known}
     for key in table.foreign_keys:
-        if key.not_valid and not node.is_leaf:
-            raise WrongObjectTypeError(f'cannot add NOT VALID foreign key on partitioned table "{table.name}"')
         if before is None or key not in before.foreign_keys:
             below = node_of(catalog.tables[key.table], catalog).descendants()[1:]
             touch(below, context)
             for each in below if key.table != table.key else ():
                 check_referenced(each, context)
     return new
+
+
+def _parts_of(table: Table) -> set[tuple[str, int | None]]:
+    """The names of its constraints, and the names and ids of its indexes."""
+    return {*((name, None) for name in table.constraint_names()), *((each.name, each.id) for each in indexes_of(table))}
 
 
 def _drop_indexes(node: plan.DropIndex, statement: ast.DropIndex, before: Catalog, context: ExecutionContext) -> None:

@@ -34,7 +34,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog, current_table, put_table
 from mynode.relation.names import is_temporary
-from mynode.relation.references import unique_ordinals
+from mynode.relation.references import has_referenced_key
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Column, ForeignKey, OnCommit, Partitioning, Table
@@ -82,9 +82,10 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
         if options.default and column.generated:
             raise InvalidTableDefinitionError(f'column "{name}" inherits from generated column but specifies default')
         seen.add(name)
-        not_null, default = column.not_null or options.not_null, options.default or column.default
-        columns[name] = replace(column, not_null=not_null, default=default)
-    return replace(statement, columns=tuple(columns.values()))
+        columns[name] = replace(column, default=options.default or column.default)
+    named = {each.column.name for each in statement.constraints if isinstance(each, ast.NotNull) and each.name}
+    inherited = [each for each in like.not_nulls_of(parent, statement.position) if each.column.name not in named]
+    return replace(statement, columns=tuple(columns.values()), constraints=(*inherited, *statement.constraints))
 
 
 def column_definition(column: Column, parent: Table, position: int) -> ast.ColumnDefinition:
@@ -180,7 +181,7 @@ def _check_column(wanted: Column, parent: Table, table: Table) -> None:
         raise CollationMismatchError(f'child table "{table.name}" has different collation for column "{name}"')
     if (own.type, own.domain and own.domain.oid) != (wanted.type, wanted.domain and wanted.domain.oid):
         raise DatatypeMismatchError(f'child table "{table.name}" has different type for column "{name}"')
-    if wanted.not_null and not own.not_null:
+    if wanted.not_null > own.not_null or wanted.refuses_null > own.refuses_null:
         raise DatatypeMismatchError(f'column "{name}" in child table must be marked NOT NULL')
     if (wanted.generated is None) != (own.generated is None):
         raise DatatypeMismatchError(
@@ -269,7 +270,7 @@ def attach(table: Table, parent_table: Table, bound: ast.PartitionBound, context
     for check in parent.table.checks:
         own = next((own for own in table.checks if own.name == check.name), None)
         is_alike = own is None or stored_text(own.condition, table) == stored_text(check.condition, parent.table)
-        if not is_alike or (own or check).not_valid > check.not_valid:
+        if not is_alike or (own or check).not_valid > check.not_valid or (own or check).is_enforced < check.is_enforced:
             message = f'child table "{table.name}" has different definition for check constraint "{check.name}"'
             raise DatatypeMismatchError(message)
     put_table(context.transaction, new.table)
@@ -302,9 +303,8 @@ def _height(node: Node) -> int:
 
 def check_referenced(node: Node, context: ExecutionContext) -> None:
     """Raises `InvalidForeignKeyError` if a foreign key refers to a key that the partition lacks."""
-    keys = [{node.table.columns[ordinal].name for ordinal in key} for key in unique_ordinals(node.table)]
     for _, key in referring(node, context.unrecorded_catalog()):
-        if set(key.referenced) not in keys:
+        if not has_referenced_key(node.table, key):
             message = f'there is no unique constraint matching given keys for referenced table "{node.table.name}"'
             raise InvalidForeignKeyError(message)
 
@@ -322,7 +322,8 @@ def detach(table: Table, context: ExecutionContext) -> None:
     parent = node.parent or unreachable("it is a partition")
     for child, key in referring(node, catalog):
         touch([node_of(child, catalog)], context)
-        _refuse_referenced(node, child, key, context)
+        if key.is_enforced:
+            _refuse_referenced(node, child, key, context)
     copy_triggers(parent.table.triggers, replace(parent.table, triggers=()), node.descendants(), context)
     touch(node.descendants(), context)
     put_table(context.transaction, replace(current(table, context).table, partition=None))

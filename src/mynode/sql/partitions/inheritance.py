@@ -23,6 +23,7 @@ from mynode.base.sql_errors import (
     InvalidTableDefinitionError,
 )
 from mynode.relation.catalog import Catalog, new_id, put_table
+from mynode.relation.constraint_names import default_names
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import name_of, relation_key, schema_of
 from mynode.relation.routines import Trigger
@@ -35,8 +36,8 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.partitions.tree import Node, ordinals_in
 from mynode.sql.partitions.tree import node_of as node_of
 from mynode.sql.schema.alter_table import OrderedAlterTable
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import copied_expression, for_table
+from mynode.sql.schema.like import not_nulls_of
 from mynode.sql.syntax import ast
 
 INHERITING: Final = object()
@@ -57,7 +58,7 @@ def _definition(part: Index | ForeignKey, table: Table) -> object:
     """What must be equal in a parent's part and its partition's."""
     if isinstance(part, ForeignKey):
         names = [table.columns[ordinal].name for ordinal in part.columns]
-        return names, replace(part, name="", columns=(), comment=None)
+        return names, replace(part, name="", columns=(), comment=None, not_valid=False)
     texts = shown_keys(table, [*part.columns, *map(KeyColumn, part.included)], pretty=False)
     columns = tuple(replace(column, ordinal=0, expression=None) for column in part.columns)
     plain = replace(part, id=NO_ID, first_id=NO_ID, name="", comment=None, constraint_comment=None, is_primary=False)
@@ -91,6 +92,10 @@ def links(node: Node) -> dict[str, str]:
         found = {
             check.name: check.name for check in parent.checks if any(own.name == check.name for own in table.checks)
         }
+        own_names = {table.columns[at].name: each.name for at, each in table.not_nulls().items()}
+        for at, each in parent.not_nulls().items():
+            if parent.columns[at].name in own_names:
+                found[each.name] = own_names[parent.columns[at].name]
         free: list[Index | ForeignKey] = [*indexes_of(table), *table.foreign_keys]
         keys_first = sorted(indexes_of(parent), key=lambda index: not index.is_constraint)
         for wanted in list[Index | ForeignKey]((*keys_first, *parent.foreign_keys)):
@@ -162,15 +167,20 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
     node = current(table, context)
     parent, has = (node.parent or unreachable("it is a partition")).table, links(node)
 
-    def is_missing(part: Index | Check | ForeignKey) -> bool:
+    def is_missing(part: Index | Check | ForeignKey | ast.NotNull) -> bool:
         return part.name not in has and (names is None or part.name in names)
 
     def named(ordinals: Iterable[int]) -> tuple[ast.Identifier, ...]:
         return tuple(ast.Identifier(parent.columns[ordinal].name, 0) for ordinal in ordinals)
 
+    taken = set(node.table.constraint_names())
+    not_nulls = (
+        replace(each, name=None) if each.name in taken else each for each in filter(is_missing, not_nulls_of(parent, 0))
+    )
+    alter(table, [ast.AddConstraint(each, 0) for each in not_nulls], context)
     for index in filter(is_missing, indexes_of(parent)):
         columns = named(column.ordinal for column in index.columns if column.expression is None)
-        if index.is_primary and not index.deferrable:
+        if index.is_primary and index.is_unique:
             name = _free_name(node.table, (), "pkey", context)
             alter(table, [ast.AddConstraint(ast.PrimaryKey(next(name), columns, 0), 0)], context)
         else:
@@ -178,15 +188,20 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
     constraints: list[ast.TableConstraint] = []
     for check in filter(is_missing, parent.checks):
         condition = copied_expression(check.condition, parent)
-        constraints.append(ast.Check(check.name, condition, None, 0, check.not_valid))
+        constraints.append(ast.Check(check.name, condition, None, 0, check.not_valid, check.is_enforced))
     for key in filter(is_missing, parent.foreign_keys):
         own_name = None if key.name in node.table.constraint_names() else key.name
         referenced = tuple(ast.Identifier(column, 0) for column in key.referenced)
         target = ast.TableName(schema_of(key.table), name_of(key.table), 0)
         rules = key.on_delete, key.on_update, key.match_full, 0, key.deferrable, key.deferred
-        to_set = named(key.columns[at] for at in key.set_on_delete)
-        constraints.append(ast.ForeignKey(own_name, named(key.columns), target, referenced, *rules, set_columns=to_set))
-    alter(table, [ast.AddConstraint(constraint, 0) for constraint in constraints], context)
+        more = key.not_valid, named(key.columns[at] for at in key.set_on_delete), key.is_enforced, key.has_period
+        constraints.append(ast.ForeignKey(own_name, named(key.columns), target, referenced, *rules, *more))
+    actions: list[ast.TableAlteration] = [ast.AddConstraint(constraint, 0) for constraint in constraints]
+    for above, own in has.items():
+        wanted, found = parent.row_constraint(above), node.table.row_constraint(own)
+        if wanted and found and found.not_valid > wanted.not_valid:
+            actions.append(ast.ValidateConstraint(ast.Identifier(own, 0), 0))
+    alter(table, actions, context)
 
 
 def _free_name(table: Table, columns: Sequence[str], ending: str, context: ExecutionContext) -> Iterator[str]:
@@ -213,6 +228,7 @@ def _add_index(node: Node, index: Index, parent: Table, context: ExecutionContex
         constraint_comment=None,
     )
     ending = "pkey" if index.is_primary else "key" if index.is_constraint else "idx"
+    ending = "excl" if index.is_exclusion and not index.has_period else ending
     names = _free_name(table, () if index.is_primary else column_names(parent, index), ending, context)
     drafts = (replace(draft, name=name) for name in names)
     draft = next(each for each in drafts if table.index(each.name) is None or unfinished(table, each))
@@ -227,14 +243,16 @@ def check_unique_keys(node: Node) -> None:
     for index in indexes_of(node.table) if not node.is_leaf else ():
         if not index.is_unique and not index.is_constraint:
             continue
-        kind, table = "PRIMARY KEY" if index.is_primary else "UNIQUE", node.table
+        kind, table = "PRIMARY KEY" if index.is_primary else "EXCLUDE" if index.operators else "UNIQUE", node.table
+        operators = index.operators or ("=",) * len(index.columns)
+        equal = {column.ordinal for column, operator in zip(index.columns, operators, strict=True) if operator == "="}
         for key in node.key_index.columns:
             if key.expression is not None:
                 raise FeatureNotSupportedError(
                     f"unsupported {kind} constraint with partition key definition",
                     detail=f"{kind} constraints cannot be used when partition keys include expressions.",
                 )
-            if all(column.ordinal != key.ordinal for column in index.columns):
+            if key.ordinal not in equal:
                 raise FeatureNotSupportedError(
                     "unique constraint on partitioned table must include all partitioning columns",
                     detail=f'{kind} constraint on table "{table.name}" lacks column '

@@ -16,9 +16,9 @@ _CHANGES_ROWS = frozenset((ReferentialAction.CASCADE, ReferentialAction.SET_NULL
 
 def of_insert(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys | None:
     """The foreign keys to check for new rows, if there are any."""
-    if not table.foreign_keys:
+    if not table.enforced_keys:
         return None
-    for foreign_key in table.foreign_keys:
+    for foreign_key in table.enforced_keys:
         tables.known(foreign_key.table)
     return plan.ForeignKeys(())
 
@@ -29,7 +29,7 @@ def of_update(table: Table, assigned: Collection[int], tables: TableNames, ids: 
     Args:
         assigned: the ordinals of the columns.
     """
-    refers = any(ordinal in assigned for key in table.foreign_keys for ordinal in key.columns)
+    refers = any(ordinal in assigned for key in table.enforced_keys for ordinal in key.columns)
     names = {table.columns[ordinal].name for ordinal in assigned}
     is_referred_to = any(not names.isdisjoint(key.referenced) for _, key in referring(table, tables))
     if not refers and not is_referred_to:
@@ -50,7 +50,7 @@ def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys
     changed = [table]
     cascaded: dict[RelationKey, Table] = {}
     for parent in changed:  # the list grows during the loop
-        for foreign_key in parent.foreign_keys:
+        for foreign_key in parent.enforced_keys:
             tables.known(foreign_key.table)
         for child, foreign_key in referring(parent, tables):
             if {foreign_key.on_delete, foreign_key.on_update} & _CHANGES_ROWS and child.key not in cascaded:
@@ -67,5 +67,5 @@ def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys
 def referring(table: Table, tables: TableNames) -> list[tuple[Table, ForeignKey]]:
     """The foreign keys that refer to the table or, if it is a partition, to a table above it; each with its table."""
     children = map(tables.known, table.referenced_by)
-    found = [(child, key) for child in children for key in child.foreign_keys if key.table == table.key]
+    found = [(child, key) for child in children for key in child.enforced_keys if key.table == table.key]
     return found if table.partition is None else found + referring(tables.known(table.partition.parent), tables)

@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Callable
 from dataclasses import replace
 
-from mynode.base.sql_errors import DuplicateTableError, FeatureNotSupportedError, WrongObjectTypeError
+from mynode.base.sql_errors import (
+    DatatypeMismatchError,
+    DuplicateTableError,
+    FeatureNotSupportedError,
+    SqlSyntaxError,
+    WrongObjectTypeError,
+)
+from mynode.relation.constraint_names import default_names
 from mynode.relation.index_build import unfinished
 from mynode.relation.interval_index import OPERATORS
 from mynode.relation.schema import Index, Table
@@ -13,8 +20,8 @@ from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.names import TableNames
 from mynode.sql.catalog.definitions import index_columns, index_condition
 from mynode.sql.functions.registry import resolve_operator
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.indexes import index_draft
+from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import CIDR, INET, SqlType
@@ -25,10 +32,6 @@ def exclusion_index(
 ) -> Index:
     """The index of the constraint. Without a name, it gets a default name. Raises `SqlError`."""
     written, position = constraint.index, constraint.position
-    if table.partitioning is not None:
-        raise FeatureNotSupportedError(
-            "exclusion constraints are not supported on partitioned tables", position=position
-        )
     if written.method in ("gin", "brin"):
         raise FeatureNotSupportedError(f'access method "{written.method}" does not support exclusion constraints')
     draft = index_draft(written, table, tables)
@@ -48,6 +51,21 @@ def exclusion_index(
         if not is_taken(name) or unfinished(table, replace(draft, name=name)) is not None:
             return replace(draft, name=name)
     raise DuplicateTableError(f'relation "{constraint.name}" already exists', position=position)
+
+
+def without_overlaps(unique: Index, constraint: ast.Unique, table: Table, tables: TableNames) -> Index:
+    """Turn the index of a key into the exclusion constraint for which WITHOUT OVERLAPS stands. Raises `SqlError`."""
+    *equal, period = (table.columns[column.ordinal] for column in unique.columns)
+    if period.type.subtype is None:
+        message = f'column "{period.name}" in WITHOUT OVERLAPS is not a range or multirange type'
+        raise DatatypeMismatchError(message, position=constraint.position)
+    if not equal:
+        raise SqlSyntaxError("constraint using WITHOUT OVERLAPS needs at least two columns")
+    if unique.nulls_are_equal:
+        hint = "Make the columns NOT NULL."
+        raise FeatureNotSupportedError("NULLS NOT DISTINCT is not supported with WITHOUT OVERLAPS", hint=hint)
+    index = with_checked_classes(table, replace(unique, method="gist", is_unique=False), tables.catalog.additions)
+    return replace(index, operators=(*["="] * len(equal), "&&"), may_defer=constraint.deferrable, has_period=True)
 
 
 def check_operators(table: Table, index: Index) -> None:

@@ -108,7 +108,7 @@ class Activation:
 
 
 def _layout(table: Table) -> object:
-    columns = [(column.slot, column.type, column.not_null) for column in table.columns]
+    columns = [(column.slot, column.type, column.not_null, column.refuses_null) for column in table.columns]
     return table.id, columns, table.primary_key, table.indexes, table.checks, table.foreign_keys
 
 

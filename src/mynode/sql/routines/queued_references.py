@@ -123,7 +123,7 @@ class _Queued(Consequences):
     def _moved(self, reference: Reference, before: Row, after: Row | None) -> None:
         if reference not in self._actions:
             self._actions[reference] = self._events.queue_for(partial(self._act_for, reference))
-            if not reference.has_index:
+            if not (reference.has_index or reference.foreign_key.has_period):
                 self._unindexed[reference] = _Children(reference, self._transaction, Backlog(self._context.memory))
                 self._events.watchers.append(self._unindexed[reference].follow)
         if reference in self._unindexed:
@@ -145,7 +145,7 @@ class _Queued(Consequences):
         if reference in self._unindexed:
             self._unindexed[reference].take()
         if action is ReferentialAction.RESTRICT:
-            self._restrict(reference, moves)
+            self._restrict(reference, moves, is_restricted=True)
         elif action is not ReferentialAction.NO_ACTION:
             with unique_at_end(self._context):
                 self._cascade(reference, action, moves)
@@ -153,9 +153,9 @@ class _Queued(Consequences):
         if is_checked and not (reference.has_parent(self._transaction, before) or self._deferred(reference, moves)):
             self._restrict(reference, moves)
 
-    def _restrict(self, reference: Reference, moves: Moves) -> None:
+    def _restrict(self, reference: Reference, moves: Moves, *, is_restricted: bool = False) -> None:
         if reference not in self._unindexed or any(self._children(reference, moves)):
-            self._refuse(reference, moves)
+            self._refuse(reference, moves, is_restricted=is_restricted)
 
     def _cascade(self, reference: Reference, action: ReferentialAction, moves: Moves) -> None:
         child, transaction = reference.child.table, self._transaction

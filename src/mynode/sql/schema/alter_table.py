@@ -24,18 +24,22 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
+from mynode.relation.constraint_names import default_names
 from mynode.relation.definitions import KEY, READ, Use
 from mynode.relation.dependencies import dependents_on
 from mynode.relation.names import RelationKey
-from mynode.relation.references import can_refer, unique_ordinals
+from mynode.relation.references import can_refer, has_referenced_key
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import (
     NO_ID,
+    Check,
     Column,
     ForeignKey,
     Identity,
     Index,
+    NotNull,
     PrimaryKey,
+    RowConstraint,
     Sequence,
     Table,
 )
@@ -46,7 +50,8 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.catalog.definitions import columns_of
-from mynode.sql.plan.expressions import ColumnValue, Expression, is_volatile
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
+from mynode.sql.schema import constraint_changes, not_null
 from mynode.sql.schema.column_types import (
     check_new_identity,
     computes_alike,
@@ -55,11 +60,11 @@ from mynode.sql.schema.column_types import (
     with_own_definitions,
     with_type,
 )
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
 from mynode.sql.schema.generated import (
     generated_from,
+    not_generated,
     refuse_default,
     refuse_type_change,
     with_generated,
@@ -153,7 +158,7 @@ class _Alteration:
         self._before = table
         self._tables = tables
         self._ids = ids
-        self._table = table
+        self._table = table.with_not_nulls_named()
         self._others: dict[RelationKey, Table] = {}
         self._missing: dict[int, Expression] = {}
         self._not_null: set[int] = set()
@@ -274,14 +279,16 @@ class _Alteration:
                 self._set_type(action)
             case ast.DropExpression():
                 self._drop_expression(action)
+            case ast.SetExpression():
+                self._set_expression(action)
             case ast.AddConstraint():
                 self._add_constraint(action.constraint)
             case ast.AdoptIndex():
                 self._adopt_index(action)
             case ast.AlterConstraint():
-                self._alter_constraint(action)
+                self._replace_constraint(constraint_changes.altered(self._table, action))
             case ast.ValidateConstraint():
-                self._validate(action.constraint)
+                self._replace_constraint(constraint_changes.validated(self._table, action.constraint))
             case ast.SetColumnOption():
                 self._ordinal(action.column)
             case ast.SetRowSecurity(is_force=True):
@@ -315,20 +322,22 @@ class _Alteration:
         if len(table.columns) >= MAX_COLUMNS:
             raise ProgramLimitExceededError(f"tables can have at most {MAX_COLUMNS} columns", position=action.position)
         column = define_column(definition, table.slots, in_key=False, ids=self._ids)
-        table = replace(table, columns=(*table.columns, column), slots=table.slots + 1)
+        implies_not_null = column.not_null
+        table = replace(table, columns=(*table.columns, column.with_not_null(None)), slots=table.slots + 1)
         self._table = with_sequences(table, (definition,), self._tables)
         self._checks += [column.domain.name] if column.domain else []
         column = self._table.columns[-1]
         value = default_of(column, self._ids)
         if is_volatile(value) or column.generated is not None:
             self._rewrites = True
-        self._table = with_generated(self._table, definition, self._ids)
-        self._added.append(self._table.columns[-1])
+        if definition.generated is not None:
+            self._table = with_generated(self._table, definition.name, definition.generated, self._ids)
         self._missing[column.slot] = value
-        if column.not_null:
-            self._not_null.add(column.slot)
-        for constraint in action.constraints:
+        for constraint in sorted(action.constraints, key=lambda each: not isinstance(each, ast.NotNull)):
             self._add_constraint(constraint)
+        if implies_not_null:
+            self._add_not_null(ast.NotNull(None, ast.Identifier(column.name, action.position), action.position))
+        self._added.append(self._table.columns[-1])
 
     def _drop_column(self, action: ast.DropColumn) -> None:
         table, name = self._table, action.column.name
@@ -424,6 +433,17 @@ class _Alteration:
         ordinal = self._ordinal(action.column)
         self._change_column(ordinal, without_expression(self._table, ordinal, action, self._tables))
 
+    def _set_expression(self, action: ast.SetExpression) -> None:
+        ordinal = self._ordinal(action.column)
+        column = self._table.columns[ordinal]
+        if column.generated is None:
+            raise not_generated(self._table, action.column)
+        self._table = with_generated(self._table, column.name, action.generated, self._ids)
+        self._values[column.slot] = Constant(None, column.type.base)  # The rewrite then generates it again.
+        self._foreign_keys += self._references_of(ordinal, column, action.position)
+        self._checks += [check.name for check in self._table.checks if not check.not_valid]
+        self._rewrites = True
+
     def _set_default(self, action: ast.SetDefault) -> None:
         ordinal = self._ordinal(action.column)
         column = self._table.columns[ordinal]
@@ -438,15 +458,24 @@ class _Alteration:
     def _set_not_null(self, action: ast.SetNotNull) -> None:
         ordinal = self._ordinal(action.column)
         column = self._table.columns[ordinal]
-        if not action.not_null and ordinal in self._key_columns():
+        own = column.null_constraint
+        if action.not_null and own is None:
+            self._add_not_null(ast.NotNull(None, action.column, action.position))
+        elif action.not_null and own is not None:
+            self._replace_constraint(replace(own, not_valid=False))
+        elif ordinal in self._key_columns():
             raise InvalidTableDefinitionError(
                 f'column "{column.name}" is in a primary key', position=action.column.position
             )
-        if not action.not_null:
+        else:
             self._refuse_identity(column, action.column)
-        self._change_column(ordinal, replace(column, not_null=action.not_null))
-        if action.not_null:
-            self._not_null.add(column.slot)
+            self._change_column(ordinal, column.with_not_null(None))
+
+    def _add_not_null(self, written: ast.NotNull) -> None:
+        ordinal = not_null.ordinal_of(self._table, written)
+        column = self._table.columns[ordinal]
+        self._change_column(ordinal, column.with_not_null(not_null.added(self._table, written)))
+        self._not_null.add(column.slot)
 
     def _set_identity(self, action: ast.SetIdentity) -> None:
         """Existing rows keep their values, and a new identity begins with 1, as in PostgreSQL: `setval` can follow."""
@@ -558,6 +587,9 @@ class _Alteration:
     def _add_constraint(self, constraint: ast.TableConstraint) -> None:
         table = self._table
         taken = set(table.constraint_names()) | {index.name for index in self._indexes}
+        if isinstance(constraint, ast.NotNull):
+            own = table.columns[not_null.ordinal_of(table, constraint)].null_constraint
+            taken -= {own and own.name}
         if constraint.name in taken:
             raise DuplicateObjectError(
                 f'constraint "{constraint.name}" for relation "{table.name}" already exists',
@@ -565,21 +597,23 @@ class _Alteration:
             )
         match constraint:
             case ast.Check():
-                check = replace(define_check(constraint, table, taken, self._ids), not_valid=constraint.not_valid)
+                check = define_check(constraint, table, taken, self._ids)
+                check = replace(check, not_valid=check.not_valid or constraint.not_valid)
                 self._table = replace(table, checks=(*table.checks, check))
                 self._checks += [] if check.not_valid else [check.name]
             case ast.ForeignKey():
                 parent = parent_of(table, constraint, self._tables)
-                foreign_key = replace(
-                    define_foreign_key(constraint, table, parent, taken), not_valid=constraint.not_valid
-                )
+                foreign_key = define_foreign_key(constraint, table, parent, taken)
+                foreign_key = replace(foreign_key, not_valid=foreign_key.not_valid or constraint.not_valid)
                 self._table = replace(table, foreign_keys=(*table.foreign_keys, foreign_key))
                 self._foreign_keys += [] if foreign_key.not_valid else [foreign_key.name]
                 self._new_parents.append(foreign_key.table)
             case ast.Unique():
                 if constraint.is_primary:
                     self._prepare_primary_key(constraint)
-                self._indexes.append(unique_index(constraint, table, self._is_taken))
+                self._indexes.append(unique_index(constraint, table, self._tables, self._is_taken))
+            case ast.NotNull():
+                self._add_not_null(constraint)
             case ast.Exclude():
                 self._indexes.append(ranges.exclusion_index(constraint, table, self._tables, self._is_taken))
             case ast.PrimaryKey():
@@ -615,36 +649,17 @@ class _Alteration:
         adopted = replace(index, name=name, is_constraint=True)
         self._table = replace(table, indexes=tuple(adopted if each is index else each for each in table.indexes))
 
-    def _alter_constraint(self, action: ast.AlterConstraint) -> None:
-        table, name = self._table, action.constraint.name
-        what = f'constraint "{name}" of relation "{table.name}"'
-        if name not in table.constraint_names():
-            raise UndefinedObjectError(f"{what} does not exist", position=action.constraint.position)
-        if all(key.name != name for key in table.foreign_keys):
-            raise WrongObjectTypeError(f"{what} is not a foreign key constraint", position=action.constraint.position)
-        keys = (
-            replace(key, deferrable=action.deferrable, deferred=action.deferred) if key.name == name else key
-            for key in table.foreign_keys
-        )
-        self._table = replace(table, foreign_keys=tuple(keys))
-
-    def _validate(self, name: ast.Identifier) -> None:
-        table = self._table
-        if name.name not in table.constraint_names():
-            message = f'constraint "{name.name}" of relation "{table.name}" does not exist'
-            raise UndefinedObjectError(message, position=name.position)
-        checks = [check for check in table.checks if check.name == name.name]
-        keys = [key for key in table.foreign_keys if key.name == name.name]
-        if not checks and not keys:
-            message = f'constraint "{name.name}" of relation "{table.name}" is not a foreign key or check constraint'
-            raise WrongObjectTypeError(message, position=name.position)
-        self._checks += [check.name for check in checks if check.not_valid]
-        self._foreign_keys += [key.name for key in keys if key.not_valid]
-        self._table = replace(
-            table,
-            checks=tuple(replace(check, not_valid=False) if check in checks else check for check in table.checks),
-            foreign_keys=tuple(replace(key, not_valid=False) if key in keys else key for key in table.foreign_keys),
-        )
+    def _replace_constraint(self, new: RowConstraint) -> None:
+        """Replace the constraint of the same name. If it becomes valid, the existing rows are checked."""
+        old = self._table.row_constraint(new.name) or unreachable("the constraint exists")
+        self._table = self._table.with_constraint(new.name, new)
+        match new if old.not_valid and not new.not_valid else None:
+            case Check():
+                self._checks.append(new.name)
+            case ForeignKey():
+                self._foreign_keys.append(new.name)
+            case NotNull():
+                self._not_null.update(each.slot for each in self._table.columns if each.null_constraint == new)
 
     def _is_taken(self, name: str) -> bool:
         """Whether the name is unavailable for a new index or key. It is free if an earlier action dropped it, or if it
@@ -676,8 +691,7 @@ class _Alteration:
             )
         ordinals = key_ordinals(constraint, {column.name: number for number, column in enumerate(table.columns)})
         for ordinal in ordinals:
-            self._change_column(ordinal, replace(self._table.columns[ordinal], not_null=True))
-            self._not_null.add(table.columns[ordinal].slot)
+            self._add_not_null(ast.NotNull(None, ast.Identifier(table.columns[ordinal].name, 0), constraint.position))
         return ordinals
 
     def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:
@@ -700,15 +714,17 @@ class _Alteration:
             self._drop_references(what, cascade=action.cascade)
             self._rewrites |= is_key
             return
-        checks = tuple(check for check in table.checks if check.name != name)
-        foreign_keys = tuple(key for key in table.foreign_keys if key.name != name)
-        if len(checks) == len(table.checks) and len(foreign_keys) == len(table.foreign_keys):
+        for column in table.columns:
+            if column.null_constraint is not None and column.null_constraint.name == name:
+                self._set_not_null(ast.SetNotNull(replace(action.constraint, name=column.name), False, action.position))
+                return
+        if table.row_constraint(name) is None:
             message = f'constraint "{name}" of relation "{table.name}" does not exist'
             if action.if_exists:
                 self._tables.skip(message)
                 return
             raise UndefinedObjectError(message, position=action.constraint.position)
-        self._table = replace(table, checks=checks, foreign_keys=foreign_keys)
+        self._table = table.with_constraint(name, None)
 
     def _rename_constraint(self, action: ast.RenameConstraint) -> None:
         table, old, new = self._table, action.constraint.name, action.new_name.name
@@ -725,6 +741,10 @@ class _Alteration:
         if is_relation and self._tables.is_taken(self._table.schema, new):
             raise DuplicateTableError(f'relation "{new}" already exists', position=action.new_name.position)
 
+        if (found := table.row_constraint(old)) is not None:
+            self._table = table.with_constraint(old, replace(found, name=new))
+            return
+
         def renamed(name: str) -> str:
             return new if name == old else name
 
@@ -732,8 +752,6 @@ class _Alteration:
             table,
             primary_key=key and replace(key, name=renamed(key.name)),
             indexes=tuple(replace(index, name=renamed(index.name)) for index in table.indexes),
-            checks=tuple(replace(check, name=renamed(check.name)) for check in table.checks),
-            foreign_keys=tuple(replace(key, name=renamed(key.name)) for key in table.foreign_keys),
         )
 
     # --- shared parts -------------------------------------------------------------------------------------------------
@@ -773,11 +791,10 @@ class _Alteration:
     def _drop_references(self, what: str, *, cascade: bool, hint: str = "") -> None:
         """Drop the foreign keys that have lost their unique key. Raises `DependentObjectsError` without `cascade`."""
         own = self._table.key
-        left = [{self._table.columns[ordinal].name for ordinal in key} for key in unique_ordinals(self._table)]
         constraints: list[str] = []
 
         def change(key: ForeignKey, child: Table) -> ForeignKey | None:
-            if key.table != own or set(key.referenced) in left:
+            if key.table != own or has_referenced_key(self._table, key):
                 return key
             constraints.append(f"constraint {key.name} on table {shown(child.key)}")
             return None

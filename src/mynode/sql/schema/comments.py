@@ -11,7 +11,7 @@ from mynode.base.sql_errors import (
     UndefinedTableError,
 )
 from mynode.relation.roles import OWNERSHIP
-from mynode.relation.schema import Check, ForeignKey, Index, PrimaryKey, Schema, Table, UserType, ViewColumn
+from mynode.relation.schema import Check, Index, PrimaryKey, Schema, Table, UserType, ViewColumn
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, find_column, user_type_with_schema
 from mynode.sql.schema.sequences import find_sequence
@@ -104,20 +104,20 @@ def _on_constraint(table: Table, name: ast.Identifier, text: str | None) -> Tabl
         raise UndefinedObjectError(
             f'constraint "{name.name}" for table "{table.name}" does not exist', position=name.position
         )
+    if (found := table.row_constraint(name.name)) is not None:
+        return table.with_constraint(name.name, replace(found, comment=text))
     key: PrimaryKey | None = table.primary_key
     if key is not None and key.name == name.name:
         return replace(table, primary_key=replace(key, constraint_comment=text))
     return replace(
         table,
-        checks=_with_comment(table.checks, name.name, text),
-        foreign_keys=_with_comment(table.foreign_keys, name.name, text),
         indexes=tuple(
             replace(index, constraint_comment=text) if index.name == name.name else index for index in table.indexes
         ),
     )
 
 
-def _with_comment[Part: (Check, ForeignKey, Index, UserType, ViewColumn)](
+def _with_comment[Part: (Check, Index, UserType, ViewColumn)](
     parts: tuple[Part, ...], name: str, text: str | None
 ) -> tuple[Part, ...]:
     return tuple(replace(part, comment=text) if part.name == name else part for part in parts)

@@ -11,17 +11,18 @@ from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
     InvalidForeignKeyError,
     InvalidTableDefinitionError,
+    PrerequisiteStateError,
     SqlSyntaxError,
     UndefinedColumnError,
     UndefinedObjectError,
 )
 from mynode.relation.acl import ANY_COLUMN
+from mynode.relation.constraint_names import default_names
 from mynode.relation.names import is_temporary
-from mynode.relation.references import can_refer, unique_ordinals
+from mynode.relation.references import can_refer, referable_columns
 from mynode.relation.roles import REFERENCES
 from mynode.relation.schema import Column, ForeignKey, OnCommit, ReferentialAction, Table
 from mynode.sql.binding.names import TableNames
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 
 
@@ -68,7 +69,9 @@ def define_foreign_key(
         raise InvalidForeignKeyError(
             "number of referencing and referenced columns for foreign key disagree", position=constraint.position
         )
-    if not any(sorted(unique) == sorted(referenced) for unique in unique_ordinals(parent)):
+    referenced_names = tuple(parent.columns[ordinal].name for ordinal in referenced)
+    _check_period(constraint, parent, referenced)
+    if (frozenset(referenced_names), constraint.has_period) not in referable_columns(parent):
         raise InvalidForeignKeyError(
             f'there is no unique constraint matching given keys for referenced table "{parent.name}"',
             position=constraint.position,
@@ -80,7 +83,6 @@ def define_foreign_key(
         left, right = table.columns[own], parent.columns[other]
         if not can_refer(left.type, right.type):
             raise incompatible(name, left, right, constraint.position)
-    referenced_names = tuple(parent.columns[ordinal].name for ordinal in referenced)
     to_set = _ordinals(table, constraint.set_columns)
     if not set(to_set) <= set(columns):
         raise InvalidColumnReferenceError("the columns of ON DELETE SET must be a part of the foreign key")
@@ -96,8 +98,24 @@ def define_foreign_key(
         match_full=constraint.match_full,
         deferrable=constraint.deferrable,
         deferred=constraint.deferred,
+        not_valid=not constraint.is_enforced,
         set_on_delete=tuple(map(columns.index, to_set)),
+        is_enforced=constraint.is_enforced,
+        has_period=constraint.has_period,
     )
+
+
+def _check_period(constraint: ast.ForeignKey, parent: Table, referenced: Sequence[int]) -> None:
+    """Raises `InvalidForeignKeyError` unless both sides have the same period, or `FeatureNotSupportedError`."""
+    keys = ([each.ordinal for each in index.columns] for index in parent.indexes if index.has_period)
+    periods = {key[-1] for key in keys if set(key) == set(referenced)}
+    if periods and (not constraint.has_period or referenced[-1] not in periods):
+        message = "foreign key must use PERIOD when referencing a key using WITHOUT OVERLAPS"
+        raise InvalidForeignKeyError(message, position=constraint.position)
+    for event, action in (("UPDATE", constraint.on_update), ("DELETE", constraint.on_delete)):
+        if constraint.has_period and action is not ReferentialAction.NO_ACTION:
+            message = f"unsupported ON {event} action for foreign key constraint using PERIOD"
+            raise FeatureNotSupportedError(message, position=constraint.position)
 
 
 def _refuse_changes(constraint: ast.ForeignKey) -> None:
@@ -140,8 +158,16 @@ def incompatible(name: str, referring: Column, referenced: Column, position: int
 
 
 def _referenced(constraint: ast.ForeignKey, parent: Table) -> tuple[int, ...]:
+    if len({column.name for column in constraint.referenced}) < len(constraint.referenced):
+        message = "foreign key referenced-columns list must not contain duplicates"
+        raise InvalidForeignKeyError(message, position=constraint.position)
     if constraint.referenced:
         return _ordinals(parent, constraint.referenced)
+    for index in parent.indexes:
+        if index.is_primary and index.deferrable:
+            raise PrerequisiteStateError(f'cannot use a deferrable primary key for referenced table "{parent.name}"')
+        if index.is_primary:
+            return tuple(column.ordinal for column in index.columns)
     if parent.primary_key is None:
         raise UndefinedObjectError(
             f'there is no primary key for referenced table "{parent.name}"', position=constraint.table.position

@@ -8,7 +8,7 @@ from dataclasses import replace
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidObjectDefinitionError,
-    InvalidTableDefinitionError,
+    PrerequisiteStateError,
     SqlSyntaxError,
 )
 from mynode.relation.definitions import OWN, Use, uses_in
@@ -21,17 +21,15 @@ from mynode.sql.schema.indexes import immutable
 from mynode.sql.syntax import ast
 
 
-def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnIds) -> Table:
-    """The table with the checked expression of a new column, which it already has.
+def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: ColumnIds) -> Table:
+    """The table with the checked expression of its generated column of this name.
 
     Raises `InvalidObjectDefinitionError`, or the error of the expression.
     """
-    if definition.generated is None:
-        return table
-    column = next(column for column in table.columns if column.name == definition.name)
+    column = next(column for column in table.columns if column.name == name)
     row = ids.of_table(table, table.name)
     text, _ = immutable(
-        definition.generated,
+        written,
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
         table,
@@ -43,7 +41,7 @@ def with_generated(table: Table, definition: ast.ColumnDefinition, ids: ColumnId
             raise InvalidObjectDefinitionError(
                 f'cannot use generated column "{table.columns[ordinal].name}" in column generation expression',
                 detail="A generated column cannot reference another generated column.",
-                position=definition.generated.expression.position,
+                position=written.expression.position,
             )
     return replace(
         table, columns=tuple(replace(each, generated=text) if each is column else each for each in table.columns)
@@ -86,11 +84,16 @@ def refuse_default(table: Table, column: Column, action: ast.SetDefault) -> None
 
 
 def without_expression(table: Table, ordinal: int, action: ast.DropExpression, tables: TableNames) -> Column:
-    """Make a generated column ordinary, keeping its values. Raises `InvalidTableDefinitionError` if not generated."""
+    """Make a generated column ordinary, keeping its values. Raises `PrerequisiteStateError` if not generated."""
     column = table.columns[ordinal]
     if column.generated is None:
-        message = f'column "{column.name}" of relation "{table.name}" is not a stored generated column'
         if not action.if_exists:
-            raise InvalidTableDefinitionError(message, position=action.column.position)
-        tables.skip(message)
+            raise not_generated(table, action.column)
+        tables.skip(not_generated(table, action.column).message)
     return replace(column, generated=None)
+
+
+def not_generated(table: Table, name: ast.Identifier) -> PrerequisiteStateError:
+    """The error for changing the expression of a column that has none."""
+    message = f'column "{name.name}" of relation "{table.name}" is not a generated column'
+    return PrerequisiteStateError(message, position=name.position)

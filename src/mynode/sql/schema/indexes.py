@@ -21,10 +21,11 @@ from mynode.base.sql_errors import (
     WrongObjectTypeError,
     still_needed,
 )
+from mynode.relation.constraint_names import default_names
 from mynode.relation.definitions import OWN, Use, uses_in
 from mynode.relation.index_build import unfinished
 from mynode.relation.names import RelationKey
-from mynode.relation.references import unique_ordinals
+from mynode.relation.references import has_referenced_key
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import EXPRESSION, FIRST_OID, NO_ID, Index, KeyColumn, Table
 from mynode.sql import plan
@@ -38,7 +39,6 @@ from mynode.sql.functions.volatility import converts_times, is_immutable
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
 from mynode.sql.plan.result import Notice
 from mynode.sql.schema import operator_classes
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import for_storing
 from mynode.sql.syntax import ast
 from mynode.values.types import is_stored
@@ -197,15 +197,10 @@ def _without_references(
     Raises `DependentObjectsError` without CASCADE.
     """
     ids = {index for key, index in dropped if key == table.key}
-    left = [
-        {table.columns[ordinal].name for ordinal in key}
-        for key in unique_ordinals(
-            replace(table, indexes=tuple(index for index in table.indexes if index.id not in ids))
-        )
-    ]
+    left = replace(table, indexes=tuple(index for index in table.indexes if index.id not in ids))
     changed: dict[RelationKey, Table] = {}
     for child in (altered.get(key) or tables.known(key) for key in table.referenced_by):
-        kept = tuple(key for key in child.foreign_keys if key.table != table.key or set(key.referenced) in left)
+        kept = tuple(key for key in child.foreign_keys if key.table != table.key or has_referenced_key(left, key))
         if kept == child.foreign_keys:
             continue
         if not statement.cascade:
@@ -245,17 +240,17 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
             taken.add(indexes[-1].name)
         if not isinstance(constraint, ast.Unique):
             continue
-        index = unique_index(constraint, table, is_taken)
+        index = unique_index(constraint, table, tables, is_taken)
         columns = tuple(column.ordinal for column in index.columns)
-        if constraint.name is not None or index.deferrable or index.nulls_are_equal or columns not in said:
+        if constraint.name is not None or not index.is_unique or index.nulls_are_equal or columns not in said:
             indexes.append(index)
             taken.add(index.name)
-        if not index.deferrable:
+        if index.is_unique:
             said.add(columns)
     return tuple(indexes)
 
 
-def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str], bool]) -> Index:
+def unique_index(constraint: ast.Unique, table: Table, tables: TableNames, is_taken: Callable[[str], bool]) -> Index:
     """The index of a UNIQUE constraint. Without a name, it gets a default name.
 
     Args:
@@ -291,6 +286,8 @@ def unique_index(constraint: ast.Unique, table: Table, is_taken: Callable[[str],
             included=included,
             is_primary=constraint.is_primary,
         )
+        if constraint.has_period:
+            draft = ranges.without_overlaps(draft, constraint, table, tables)
         if not is_taken(name) or unfinished(table, draft) is not None:
             return draft
     raise DuplicateTableError(f'relation "{constraint.name}" already exists', position=constraint.position)

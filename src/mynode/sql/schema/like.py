@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator
 from dataclasses import replace
 
 from mynode.base.invariant import unreachable
+from mynode.relation.constraint_names import default_names
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
 from mynode.sql.binding.index_expressions import column_names
 from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.additions import current_additions
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.schema.defining import copied_expression, for_table
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_stored_expression
@@ -37,16 +37,15 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
     for like in statement.likes:
         source = _source(like, tables)
         for index in source.indexes if "indexes" in like.including else ():
-            if index.is_ready and (index.is_exclusion or not index.is_constraint):
+            if index.is_ready and not _is_key(index):
                 table = replace(table, indexes=(*table.indexes, _copied(index, source, table, tables)))
         if "comments" in like.including:
             of_columns = {column.name: column.comment for column in source.columns}
-            of_checks = {check.name: check.comment for check in source.checks}
-            table = replace(
-                table,
-                columns=tuple(replace(each, comment=of_columns.get(each.name, each.comment)) for each in table.columns),
-                checks=tuple(replace(each, comment=of_checks.get(each.name, each.comment)) for each in table.checks),
-            )
+            columns = (replace(each, comment=of_columns.get(each.name, each.comment)) for each in table.columns)
+            table = replace(table, columns=tuple(columns))
+            for each in (*source.checks, *source.not_nulls().values()):
+                if each.comment is not None and (own := table.row_constraint(each.name)) is not None:
+                    table = table.with_constraint(each.name, replace(own, comment=each.comment))
     return table
 
 
@@ -66,13 +65,24 @@ def definition_of(column: Column, source: Table, like: ast.LikeTable) -> ast.Col
     return ast.ColumnDefinition(
         column.name,
         replace(_type_name(column), position=like.position),
-        column.not_null,
         _default_of(column) if "defaults" in like.including else None,
         column.identity if is_identity else None,
         copied_expression(column.generated, source) if column.generated and "generated" in like.including else None,
         like.position,
         _options(column.sequence) if is_identity and column.sequence else None,
+        column.is_virtual and "generated" in like.including,
     )
+
+
+def not_nulls_of(source: Table, position: int) -> Iterator[ast.NotNull]:
+    """Copies of a table's NOT NULL constraints, with the same names."""
+    for ordinal, each in source.not_nulls().items():
+        column = ast.Identifier(source.columns[ordinal].name, position)
+        yield ast.NotNull(each.name, column, position, each.not_valid, each.no_inherit)
+
+
+def _is_key(index: Index) -> bool:
+    return index.is_constraint and (index.has_period or not index.is_exclusion)
 
 
 def _type_name(column: Column) -> ast.TypeName:
@@ -108,18 +118,19 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
     def named(ordinals: Iterable[int]) -> tuple[ast.Identifier, ...]:
         return tuple(ast.Identifier(source.columns[ordinal].name, like.position) for ordinal in ordinals)
 
+    yield from not_nulls_of(source, like.position)
     for check in source.checks if "constraints" in like.including else ():
         condition = copied_expression(check.condition, source)
-        yield ast.Check(check.name, condition, None, like.position)
+        yield ast.Check(check.name, condition, None, like.position, False, check.is_enforced, check.no_inherit)
     if "indexes" not in like.including:
         return
     if source.primary_key is not None:
         yield ast.PrimaryKey(None, named(source.primary_key.columns), like.position)
     for index in source.indexes:
-        if index.is_constraint and not index.is_exclusion:
+        if _is_key(index):
             columns = named(column.ordinal for column in index.columns)
             modes = index.deferrable, index.deferred, index.nulls_are_equal, index.is_primary
-            yield ast.Unique(None, columns, like.position, *modes, named(index.included))
+            yield ast.Unique(None, columns, like.position, *modes, named(index.included), index.has_period)
 
 
 def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> Index:

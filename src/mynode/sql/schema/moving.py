@@ -84,6 +84,7 @@ def _moved(relation: Table | View | Sequence, keys: Mapping[RelationKey, Relatio
 
     if isinstance(relation, View):
         return replace(relation, schema=schema, name=name)
+    relation = relation if name == relation.name else relation.with_not_nulls_named()
     return replace(
         relation,
         schema=schema,

@@ -29,6 +29,8 @@ def with_checked_classes(table: Table, index: Index, additions: Additions) -> In
     for type_, declared, known in zip(types, index.classes or [None] * len(types), found, strict=True):
         if known is None or not _is_installed(known, additions):
             _check_whole_values(index.method, type_, declared, additions)
+    if index.is_exclusion:
+        return index
     first = next((ordinal for ordinal, type_ in enumerate(types) if type_.subtype is not None), None)
     if first is not None and index.method in ("gist", "spgist") and not any(found):
         return replace(index, is_inverted=True, operators=(*["="] * first, "&&", *[""] * (len(types) - first - 1)))

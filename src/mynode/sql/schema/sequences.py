@@ -17,6 +17,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation import schema as relation
 from mynode.relation.catalog import Catalog, with_sequence
+from mynode.relation.constraint_names import default_names
 from mynode.relation.counter_records import Numbering
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.roles import OWNERSHIP, USAGE
@@ -26,7 +27,6 @@ from mynode.sql.binding.names import TableNames, find_column, resolve_type, show
 from mynode.sql.binding.privileges import access_of
 from mynode.sql.functions.object_names import read_name
 from mynode.sql.schema import moving
-from mynode.sql.schema.constraint_names import default_names
 from mynode.sql.syntax import ast
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, INTEGERS, SqlType

@@ -17,6 +17,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedColumnError,
 )
+from mynode.relation.constraint_names import default_name, default_names
 from mynode.relation.schema import Check, Column, Identity, PrimaryKey, Table, new_table
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import bound
@@ -25,8 +26,7 @@ from mynode.sql.binding.names import TableNames, domain_named, domain_of, resolv
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_check
 from mynode.sql.plan.expressions import PlanColumn, columns_in
-from mynode.sql.schema import generated
-from mynode.sql.schema.constraint_names import default_name, default_names
+from mynode.sql.schema import generated, not_null
 from mynode.sql.schema.defining import for_storing, with_stored_default
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, INTEGER, INTEGERS, SMALLINT, SqlType, is_stored
@@ -61,7 +61,8 @@ def define_table(statement: ast.CreateTable, schema: str, ids: ColumnIds) -> Tab
     table = new_table(name, columns, primary_key, schema)
     for definition in statement.columns:
         if definition.generated is not None:
-            table = generated.with_generated(table, definition, ids)
+            table = generated.with_generated(table, definition.name, definition.generated, ids)
+    table = not_null.with_declared(table, statement)
     return replace(table, checks=_checks(statement, table, ids))
 
 
@@ -119,19 +120,18 @@ def define_check(constraint: ast.Check, table: Table, taken: Container[str | Non
         }
         about = [constraint.column] if constraint.column is not None else list(used) if len(used) == 1 else []
         name = next(name for name in default_names(table.name, about, "check") if name not in taken)
-    return Check(name, text)
+    return Check(name, text, None, not constraint.is_enforced, constraint.is_enforced, constraint.no_inherit)
 
 
 def _refuse_twice_named(statement: ast.CreateTable) -> None:
-    seen: set[str] = set()
+    seen: dict[str, object] = {}
     for constraint in statement.constraints:
-        if constraint.name in seen:
+        about = constraint.column.name if isinstance(constraint, ast.NotNull) else object()  # These can be repeated.
+        if constraint.name is not None and seen.setdefault(constraint.name, about) != about:
             raise DuplicateObjectError(
                 f'constraint "{constraint.name}" for relation "{statement.table.name}" already exists',
                 position=constraint.position,
             )
-        if constraint.name is not None:
-            seen.add(constraint.name)
 
 
 def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, ids: ColumnIds) -> Column:
@@ -148,17 +148,17 @@ def define_column(definition: ast.ColumnDefinition, slot: int, *, in_key: bool, 
         raise InvalidParameterValueError(
             "identity column type must be smallint, integer, or bigint", position=definition.position
         )
-    not_null = definition.not_null or in_key or identity is not None
     generated = None if definition.generated is None else definition.generated.text
     column = Column(
         definition.name,
         type_,
-        not_null,
+        in_key or identity is not None,
         slot,
         None,
         identity,
         generated=generated,
         domain=domain_named(definition.type),
+        is_virtual=definition.is_virtual,
     )
     return column if definition.default is None else with_stored_default(column, definition.default)
 

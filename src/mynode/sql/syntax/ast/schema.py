@@ -129,22 +129,41 @@ class DropType(Located):
 
 
 class ColumnDefinition(Located):
-    """`name type [NOT NULL] [DEFAULT default] [GENERATED identity AS {IDENTITY | (generated) STORED}]`.
+    """`name type [DEFAULT default] [GENERATED identity AS {IDENTITY | (generated) [VIRTUAL | STORED]}]`.
 
     `position` is the name's.
 
-    A PRIMARY KEY, UNIQUE, CHECK or REFERENCES in the definition becomes a constraint of the table. `not_null` is only
-    whether NOT NULL is written, although a primary key, an identity and the type `serial` imply it.
+    A NOT NULL, PRIMARY KEY, UNIQUE, CHECK or REFERENCES in the definition becomes a constraint of the table.
     """
 
     name: str
     type: TypeName
-    not_null: bool
     default: StoredExpression | None
     identity: Identity | None
     generated: StoredExpression | None
     position: int
     options: SequenceOptions | None = None
+    is_virtual: bool = False
+
+
+class Modes(Frozen):
+    """The clauses after a constraint. None means that neither form of a clause is written."""
+
+    deferrable: bool | None = None
+    deferred: bool | None = None
+    is_enforced: bool | None = None
+    no_inherit: bool | None = None
+    not_valid: bool | None = None
+
+
+class NotNull(Located):
+    """`[CONSTRAINT name] NOT NULL column [NOT VALID] [NO INHERIT]`, or NOT NULL in the definition of a column."""
+
+    name: str | None
+    column: Identifier
+    position: int
+    not_valid: bool = False
+    no_inherit: bool = False
 
 
 class PrimaryKey(Located):
@@ -161,7 +180,8 @@ class Unique(Located):
 
     Attributes:
         nulls_are_equal: whether NULLS NOT DISTINCT is written.
-        is_primary: it is written as a DEFERRABLE PRIMARY KEY, which is stored like a unique constraint.
+        is_primary: it is written as a PRIMARY KEY, but rows cannot be stored by it; see `relation.schema.Index`.
+        has_period: the last column is WITHOUT OVERLAPS.
     """
 
     name: str | None
@@ -172,6 +192,7 @@ class Unique(Located):
     nulls_are_equal: bool = False
     is_primary: bool = False
     included: tuple[Identifier, ...] = ()
+    has_period: bool = False
 
 
 class Check(Located):
@@ -186,6 +207,8 @@ class Check(Located):
     column: str | None
     position: int
     not_valid: bool = False
+    is_enforced: bool = True
+    no_inherit: bool = False
 
 
 class ForeignKey(Located):
@@ -194,6 +217,7 @@ class ForeignKey(Located):
 
     Attributes:
         referenced: empty if not given, which means the primary key of the other table.
+        has_period: the last of `columns`, and of `referenced`, has PERIOD before it.
     """
 
     name: str | None
@@ -208,6 +232,8 @@ class ForeignKey(Located):
     deferred: bool = False
     not_valid: bool = False
     set_columns: tuple[Identifier, ...] = ()
+    is_enforced: bool = True
+    has_period: bool = False
 
 
 class Exclude(Located):
@@ -221,7 +247,7 @@ class Exclude(Located):
     deferred: bool = False
 
 
-TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey | Exclude
+TableConstraint: TypeAlias = PrimaryKey | Unique | Check | ForeignKey | Exclude | NotNull
 
 # --- tables ---------------------------------------------------------------------------------------------------------
 
@@ -385,6 +411,14 @@ class DropExpression(Located):
     position: int
 
 
+class SetExpression(Located):
+    """`ALTER [COLUMN] column SET EXPRESSION AS (generated)`."""
+
+    column: Identifier
+    generated: StoredExpression
+    position: int
+
+
 class AddConstraint(Located):
     """`ADD constraint`."""
 
@@ -455,16 +489,15 @@ class SetSchema(Located):
 
 
 class AlterConstraint(Located):
-    """`ALTER CONSTRAINT constraint [[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`."""
+    """`ALTER CONSTRAINT constraint {modes | INHERIT}`."""
 
     constraint: Identifier
-    deferrable: bool
-    deferred: bool
+    modes: Modes
     position: int
 
 
 class AdoptIndex(Located):
-    """`ADD [CONSTRAINT name] {UNIQUE | PRIMARY KEY} USING INDEX index`, with the modes of `AlterConstraint`."""
+    """`ADD [CONSTRAINT name] {UNIQUE | PRIMARY KEY} USING INDEX index [modes]`."""
 
     name: str | None
     index: Identifier
@@ -517,6 +550,7 @@ TableAlteration: TypeAlias = (
     | SetNotNull
     | SetIdentity
     | DropExpression
+    | SetExpression
     | SetType
     | AddConstraint
     | AdoptIndex

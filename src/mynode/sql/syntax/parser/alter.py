@@ -9,6 +9,7 @@ from typing import Final
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import databases
+from mynode.sql.syntax.parser.constraint_modes import OF_KEY, parse_modes
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.indexes import parse_stored_expression
@@ -38,9 +39,9 @@ from mynode.sql.syntax.parser.settings import parse_alter_system, parse_defaults
 from mynode.sql.syntax.parser.tables import (
     at_constraint,
     parse_column_definition,
-    parse_constraint_modes,
     parse_identity,
     parse_identity_kind,
+    parse_parenthesized,
     parse_table_constraint,
 )
 from mynode.sql.syntax.parser.types import parse_alter_type
@@ -49,7 +50,8 @@ from mynode.sql.syntax.tokens import END, INTEGER
 
 _NAME: Final = r'(?:\w+|"[^"]+")'
 _WITHOUT_EFFECT: Final = re.compile(
-    rf"(?:SET\s+(?:WITHOUT\s+(?:OIDS|CLUSTER)|TABLESPACE\s+pg_default|ACCESS\s+METHOD\s+heap)|CLUSTER\s+ON\s+{_NAME}"
+    rf"(?:SET\s+(?:WITHOUT\s+(?:OIDS|CLUSTER)|TABLESPACE\s+pg_default|ACCESS\s+METHOD\s+(?:heap|DEFAULT))"
+    rf"|CLUSTER\s+ON\s+{_NAME}"
     rf"|REPLICA\s+IDENTITY\s+(?:DEFAULT|FULL|NOTHING|USING\s+INDEX\s+{_NAME}))\s*(?:[,;]|--|$)",
     re.IGNORECASE,
 )
@@ -223,7 +225,7 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
         return []
     if cursor.accept("ALTER"):
         if cursor.accept("CONSTRAINT"):
-            return [ast.AlterConstraint(parse_column(cursor), *parse_constraint_modes(cursor), position)]
+            return [_parse_alter_constraint(cursor, position)]
         cursor.accept("COLUMN")
         return [_parse_alter_column(cursor, position)]
     if cursor.token.value in ("enable", "disable", "force", "no") and cursor.following.value in ("row", "force"):
@@ -237,6 +239,14 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
     if cursor.token.value in _LATER_ACTIONS:
         raise cursor.unsupported(f"{cursor.token.value.upper()} in ALTER TABLE is")
     raise cursor.error("RENAME")
+
+
+def _parse_alter_constraint(cursor: Cursor, position: int) -> ast.AlterConstraint:
+    name = parse_column(cursor)
+    if cursor.token.value == "inherit":
+        cursor.advance()
+        return ast.AlterConstraint(name, ast.Modes(no_inherit=False), position)
+    return ast.AlterConstraint(name, parse_modes(cursor, "altered", (*OF_KEY, "is_enforced", "no_inherit")), position)
 
 
 def _parse_add(cursor: Cursor, table: ast.TableName, position: int) -> ast.AddColumn | ast.AddConstraint:
@@ -254,7 +264,8 @@ def _parse_using_index(cursor: Cursor, position: int) -> ast.AdoptIndex:
     is_primary = not cursor.accept("UNIQUE") and cursor.accept_words("PRIMARY", "KEY")
     cursor.expect("USING")
     cursor.expect("INDEX")
-    return ast.AdoptIndex(name, parse_column(cursor), is_primary, *parse_constraint_modes(cursor), position)
+    index, modes = parse_column(cursor), parse_modes(cursor, "PRIMARY KEY" if is_primary else "UNIQUE", OF_KEY)
+    return ast.AdoptIndex(name, index, is_primary, bool(modes.deferrable), bool(modes.deferred), position)
 
 
 def _parse_drop(cursor: Cursor, position: int) -> ast.DropColumn | ast.DropConstraint:
@@ -268,12 +279,8 @@ def _parse_drop(cursor: Cursor, position: int) -> ast.DropColumn | ast.DropConst
     return kind(name, if_exists, parse_cascade(cursor), position)
 
 
-def _parse_alter_column(
-    cursor: Cursor, position: int
-) -> ast.SetDefault | ast.SetNotNull | ast.SetType | ast.SetIdentity | ast.DropExpression | ast.SetColumnOption:
-    """`column {SET | DROP} {DEFAULT ... | NOT NULL}`, `column [SET DATA] TYPE type ...`, `SetIdentity` or
-    `DropExpression`.
-    """
+def _parse_alter_column(cursor: Cursor, position: int) -> ast.TableAlteration:
+    """`column action` after ALTER COLUMN."""
     column = parse_column(cursor)
     if cursor.symbol in ("SET", "RESET") and cursor.following.value in ("(", "compression", "statistics", "storage"):
         _skip_column_option(cursor)
@@ -294,8 +301,11 @@ def _parse_alter_column(
         return _parse_type_change(cursor, column, position)
     if not sets and cursor.accept("IDENTITY"):
         return ast.SetIdentity(column, None, False, cursor.accept_words("IF", "EXISTS"), position)
-    if not sets and cursor.token.value == "expression":
+    if cursor.token.value == "expression":
         cursor.advance()
+        if sets:
+            cursor.expect("AS")
+            return ast.SetExpression(column, parse_parenthesized(cursor), position)
         return ast.DropExpression(column, cursor.accept_words("IF", "EXISTS"), position)
     if cursor.accept("DEFAULT"):
         return ast.SetDefault(column, parse_stored_expression(cursor) if sets else None, position)
@@ -309,7 +319,7 @@ def _skip_column_option(cursor: Cursor) -> None:
     cursor.advance()
     if cursor.symbol == "(":
         skip_storage_parameters(cursor, ("n_distinct", "n_distinct_inherited"))
-    elif cursor.advance().value == "statistics":
+    elif cursor.advance().value == "statistics" and cursor.symbol != "DEFAULT":
         cursor.accept("-")
         cursor.expect(INTEGER)
     else:

@@ -68,6 +68,17 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     )
 
 
+def skip_index_options(cursor: Cursor) -> None:
+    """`[WITH (parameters)] [USING INDEX TABLESPACE pg_default]` of a constraint. They have no effect."""
+    if cursor.accept("WITH"):
+        skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
+    if cursor.accept_words("USING", "INDEX"):
+        cursor.expect_word("TABLESPACE")
+        if cursor.token.value != "pg_default":
+            raise cursor.unsupported("TABLESPACE of an index is")
+        cursor.advance()
+
+
 def parse_exclusion(cursor: Cursor) -> tuple[ast.CreateIndex, tuple[str, ...]]:
     """`EXCLUDE [USING name] (column WITH operator, ...) [INCLUDE (...)] [WHERE (condition)]`."""
     position = cursor.advance().position
@@ -80,8 +91,7 @@ def parse_exclusion(cursor: Cursor) -> tuple[ast.CreateIndex, tuple[str, ...]]:
         operators.append(_parse_operator(cursor))
     cursor.expect(")" if columns else "(")
     included, where = parse_included(cursor), None
-    if cursor.accept("WITH"):
-        skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
+    skip_index_options(cursor)
     if cursor.accept("WHERE"):
         cursor.expect("(")
         where = parse_stored_expression(cursor)

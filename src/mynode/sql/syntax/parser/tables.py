@@ -5,10 +5,15 @@ from __future__ import annotations
 from dataclasses import dataclass, replace
 from typing import Final
 
-from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTableDefinitionError, SqlSyntaxError
+from mynode.base.sql_errors import (
+    InvalidForeignKeyError,
+    InvalidTableDefinitionError,
+    SqlSyntaxError,
+)
 from mynode.relation.names import TEMPORARY
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import partitions, sequences
+from mynode.sql.syntax.parser.constraint_modes import OF_CHECK, OF_FOREIGN_KEY, OF_KEY, OF_NOT_NULL, parse_modes
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import (
     parse_default,
@@ -16,9 +21,11 @@ from mynode.sql.syntax.parser.indexes import (
     parse_included,
     parse_nulls,
     parse_stored_expression,
+    skip_index_options,
 )
 from mynode.sql.syntax.parser.names import (
     parse_collation,
+    parse_column,
     parse_columns,
     parse_names,
     parse_table,
@@ -28,7 +35,7 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.refused import refuse
 
-CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN"})
+CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN", "NOT"})
 """The words that begin a constraint of a table. All are reserved, so no column can have such a name."""
 
 _LATER_OPTIONS: Final = {
@@ -209,60 +216,97 @@ def _parse_like(cursor: Cursor, ordinal: int) -> ast.LikeTable:
 
 
 def parse_table_constraint(cursor: Cursor) -> ast.TableConstraint:
-    """`[CONSTRAINT name] PRIMARY KEY (...) | UNIQUE (...) | CHECK (...) | FOREIGN KEY (...) REFERENCES ...`."""
+    """`[CONSTRAINT name] {PRIMARY KEY | UNIQUE | CHECK | FOREIGN KEY | EXCLUDE | NOT NULL} ...`."""
     name = _parse_constraint_name(cursor)
     position = cursor.token.position
-    constraint: ast.TableConstraint
-    if cursor.accept_words("PRIMARY", "KEY"):
-        constraint = _parse_primary_key(cursor, name, parse_columns(cursor), position, parse_included(cursor))
-    elif cursor.accept("UNIQUE"):
-        nulls_are_equal = parse_nulls(cursor)
-        columns, included = parse_columns(cursor), parse_included(cursor)
-        constraint = ast.Unique(
-            name, columns, position, *parse_constraint_modes(cursor), nulls_are_equal, included=included
-        )
-    elif cursor.accept("CHECK"):
-        constraint = ast.Check(name, _parse_condition(cursor), None, position)
-    elif cursor.accept_words("FOREIGN", "KEY"):
-        columns = parse_columns(cursor)
+    if cursor.accept_words("NOT", "NULL"):
+        column, modes = parse_column(cursor), parse_modes(cursor, "NOT NULL", OF_NOT_NULL)
+        return ast.NotNull(name, column, position, bool(modes.not_valid), bool(modes.no_inherit))
+    if cursor.accept_words("FOREIGN", "KEY"):
+        columns = _parse_referring(cursor)
         cursor.expect("REFERENCES")
-        constraint = _parse_reference(cursor, name, columns, position)
-    elif cursor.token.value == "exclude":
-        constraint = ast.Exclude(name, *parse_exclusion(cursor), position, *parse_constraint_modes(cursor))
-    else:
+        return _parse_reference(cursor, name, *columns, position=position, of_column=False)
+    if cursor.token.value == "exclude":
+        index, operators = parse_exclusion(cursor)
+        modes = parse_modes(cursor, "EXCLUDE", OF_KEY)
+        return ast.Exclude(name, index, operators, position, bool(modes.deferrable), bool(modes.deferred))
+    if (constraint := _parse_key_or_check(cursor, name, None)) is None:
         raise cursor.error()
-    _refuse_modes(cursor)
-    if cursor.symbol == "NOT" and cursor.following.value == "valid":
-        if not isinstance(constraint, (ast.Check, ast.ForeignKey)):
-            raise FeatureNotSupportedError(
-                "only checks and foreign keys can be NOT VALID", position=cursor.token.position
-            )
-        cursor.advance()
-        cursor.advance()
-        return replace(constraint, not_valid=True)
     return constraint
+
+
+def _parse_key_or_check(cursor: Cursor, name: str | None, column: ast.Identifier | None) -> ast.TableConstraint | None:
+    """A PRIMARY KEY, UNIQUE or CHECK of the table or of a `column`, if one begins here."""
+    position, of_column = cursor.token.position, column is not None
+    if cursor.accept("CHECK"):
+        condition, modes = parse_parenthesized(cursor), parse_modes(cursor, "CHECK", OF_CHECK, of_column=of_column)
+        flags = bool(modes.not_valid), modes.is_enforced is not False, bool(modes.no_inherit)
+        return ast.Check(name, condition, column and column.name, position, *flags)
+    is_primary = cursor.accept_words("PRIMARY", "KEY")
+    if not (is_primary or cursor.accept("UNIQUE")):
+        return None
+    nulls_are_equal = not is_primary and parse_nulls(cursor)
+    columns, has_period = ((column,), False) if column else _parse_key_columns(cursor)
+    included = () if column else parse_included(cursor)
+    skip_index_options(cursor)
+    modes = parse_modes(cursor, "PRIMARY KEY" if is_primary else "UNIQUE", OF_KEY, of_column=of_column)
+    if is_primary and not (modes.deferrable or has_period):
+        return ast.PrimaryKey(name, columns, position, included)
+    timing = bool(modes.deferrable), bool(modes.deferred)
+    return ast.Unique(name, columns, position, *timing, nulls_are_equal, is_primary, included, has_period)
+
+
+def _parse_key_columns(cursor: Cursor) -> tuple[tuple[ast.Identifier, ...], bool]:
+    """`(column, ... [WITHOUT OVERLAPS])`. Returns the columns, and whether the last is a period."""
+    columns: list[ast.Identifier] = []
+    while cursor.accept("," if columns else "("):
+        columns.append(parse_column(cursor))
+    if has_period := bool(columns) and cursor.accept("WITHOUT"):
+        cursor.expect_word("OVERLAPS")
+    cursor.expect(")" if columns else "(")
+    return tuple(columns), has_period
+
+
+def _parse_referring(cursor: Cursor) -> tuple[tuple[ast.Identifier, ...], bool]:
+    """`(column, ... [, PERIOD column])`. Returns the columns, and whether the last is a period."""
+    cursor.expect("(")
+    columns, has_period = [parse_column(cursor)], False
+    while not has_period and cursor.accept(","):
+        if has_period := cursor.token.value == "period" and cursor.following.symbol not in (",", ")"):
+            cursor.advance()
+        columns.append(parse_column(cursor))
+    cursor.expect(")")
+    return tuple(columns), has_period
 
 
 def _parse_constraint_name(cursor: Cursor) -> str | None:
     return cursor.name("a constraint name").value if cursor.accept("CONSTRAINT") else None
 
 
-def _parse_condition(cursor: Cursor) -> ast.StoredExpression:
+def parse_parenthesized(cursor: Cursor) -> ast.StoredExpression:
+    """`(expression)`."""
     cursor.expect("(")
     condition = parse_stored_expression(cursor)
     cursor.expect(")")
-    if cursor.symbol == "NO" and cursor.following.value == "inherit":  # No table inherits anything.
-        cursor.advance()
-        cursor.advance()
     return condition
 
 
 def _parse_reference(
-    cursor: Cursor, name: str | None, columns: tuple[ast.Identifier, ...], position: int
+    cursor: Cursor,
+    name: str | None,
+    columns: tuple[ast.Identifier, ...],
+    has_period: bool,
+    *,
+    position: int,
+    of_column: bool,
 ) -> ast.ForeignKey:
     """`table [(columns)] [MATCH FULL | SIMPLE] [ON DELETE action] [ON UPDATE action] [modes]` after REFERENCES."""
     table = parse_table(cursor)
-    referenced = parse_columns(cursor) if cursor.symbol == "(" else ()
+    referenced, to_period = _parse_referring(cursor) if cursor.symbol == "(" else ((), has_period)
+    if has_period != to_period:
+        sides = ("referencing", "referenced") if has_period else ("referenced", "referencing")
+        message = "foreign key uses PERIOD on the {} table but not the {} table".format(*sides)
+        raise InvalidForeignKeyError(message, position=position)
     match_full = cursor.accept("MATCH") and _parse_match(cursor)
     actions: dict[str, ast.ReferentialAction] = {}
     set_columns: tuple[ast.Identifier, ...] = ()
@@ -277,30 +321,10 @@ def _parse_reference(
                 raise cursor.unsupported(f"a column list with {actions[event].value} for ON UPDATE is")
             set_columns = parse_columns(cursor)
     on_delete, on_update = (actions.get(event, ast.ReferentialAction.NO_ACTION) for event in ("DELETE", "UPDATE"))
-    modes = parse_constraint_modes(cursor)
-    return ast.ForeignKey(
-        name, columns, table, referenced, on_delete, on_update, match_full, position, *modes, set_columns=set_columns
-    )
-
-
-def parse_constraint_modes(cursor: Cursor) -> tuple[bool, bool]:
-    """`[[NOT] DEFERRABLE] [INITIALLY {DEFERRED | IMMEDIATE}]`. Returns (deferrable, deferred)."""
-    deferrable: bool | None = None
-    position = cursor.token.position
-    if cursor.symbol == "NOT" and cursor.following.symbol == "DEFERRABLE":
-        cursor.advance()
-        cursor.advance()
-        deferrable = False
-    elif cursor.accept("DEFERRABLE"):
-        deferrable = True
-    deferred = False
-    if cursor.accept("INITIALLY"):
-        if cursor.token.value not in ("deferred", "immediate"):
-            raise cursor.error("DEFERRED", "IMMEDIATE")
-        deferred = cursor.advance().value == "deferred"
-    if deferred and deferrable is False:
-        raise SqlSyntaxError("constraint declared INITIALLY DEFERRED must be DEFERRABLE", position=position)
-    return deferrable or deferred, deferred
+    modes = parse_modes(cursor, "FOREIGN KEY", OF_FOREIGN_KEY, of_column=of_column)
+    rules = on_delete, on_update, match_full, position, bool(modes.deferrable), bool(modes.deferred)
+    more = bool(modes.not_valid), set_columns, modes.is_enforced is not False, has_period
+    return ast.ForeignKey(name, columns, table, referenced, *rules, *more)
 
 
 def _parse_match(cursor: Cursor) -> bool:
@@ -329,30 +353,6 @@ def _parse_action(cursor: Cursor) -> ast.ReferentialAction:
     return action
 
 
-def _refuse_modes(cursor: Cursor) -> None:
-    """Raise `FeatureNotSupportedError` for DEFERRABLE after a constraint that cannot be deferred."""
-    position = cursor.token.position
-    word = cursor.following.symbol if cursor.symbol == "NOT" else cursor.symbol
-    if word in ("DEFERRABLE", "INITIALLY") and any(parse_constraint_modes(cursor)):
-        raise FeatureNotSupportedError(
-            "only keys, UNIQUE constraints and foreign keys can be DEFERRABLE", position=position
-        )
-
-
-def _parse_primary_key(
-    cursor: Cursor,
-    name: str | None,
-    columns: tuple[ast.Identifier, ...],
-    position: int,
-    included: tuple[ast.Identifier, ...] = (),
-) -> ast.PrimaryKey | ast.Unique:
-    """The modes after a primary key."""
-    deferrable, deferred = parse_constraint_modes(cursor)
-    if deferrable:
-        return ast.Unique(name, columns, position, deferrable, deferred, is_primary=True, included=included)
-    return ast.PrimaryKey(name, columns, position, included)
-
-
 # --- columns --------------------------------------------------------------------------------------------------------
 
 
@@ -369,12 +369,13 @@ class _Column:
     options: ast.SequenceOptions | None = None
     generated: ast.StoredExpression | None = None
     collation: ast.CollationName | None = None
+    is_virtual: bool = False
 
 
 def parse_column_definition(
     cursor: Cursor, table: ast.TableName, constraints: list[ast.TableConstraint], *, has_type: bool = True
 ) -> ast.ColumnDefinition:
-    """`name type [constraint ...]`. Adds PRIMARY KEY, UNIQUE, CHECK and REFERENCES to the table's `constraints`."""
+    """`name type [constraint ...]`. Adds the constraints to the table's `constraints`."""
     name = cursor.name("a column name")
     column = _Column(ast.Identifier(name.value, name.position), f'for column "{name.value}" of table "{table.name}"')
     if has_type:
@@ -389,38 +390,34 @@ def parse_column_definition(
     return ast.ColumnDefinition(
         name.value,
         replace(type_name, collation=column.collation),
-        column.not_null,
         column.default,
         column.identity,
         column.generated,
         name.position,
         column.options,
+        column.is_virtual,
     )
 
 
 def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[ast.TableConstraint]) -> bool:
     """A constraint, default or identity of a column. Returns False if nothing of this kind is here."""
-    _refuse_modes(cursor)
+    parse_modes(cursor, "", (), of_column=True)
     name = _parse_constraint_name(cursor)
     position = cursor.token.position
     if cursor.accept("COLLATE"):
         column.collation = parse_collation(cursor)
-    elif cursor.token.value == "compression":
-        cursor.advance()
-        cursor.word("a compression method")
+    elif cursor.token.value in ("compression", "storage"):
+        cursor.word(f"a {cursor.advance().value} method")
     elif cursor.accept_words("NOT", "NULL"):
         column.not_null = True
+        modes = parse_modes(cursor, "NOT NULL", OF_NOT_NULL, of_column=True)
+        constraints.append(ast.NotNull(name, column.name, position, no_inherit=bool(modes.no_inherit)))
     elif cursor.accept("NULL"):
         column.nullable = True
-    elif cursor.accept_words("PRIMARY", "KEY"):
-        constraints.append(_parse_primary_key(cursor, name, (column.name,), position))
-    elif cursor.accept("UNIQUE"):
-        nulls_are_equal = parse_nulls(cursor)
-        constraints.append(ast.Unique(name, (column.name,), position, *parse_constraint_modes(cursor), nulls_are_equal))
-    elif cursor.accept("CHECK"):
-        constraints.append(ast.Check(name, _parse_condition(cursor), column.name.name, position))
+    elif (constraint := _parse_key_or_check(cursor, name, column.name)) is not None:
+        constraints.append(constraint)
     elif cursor.accept("REFERENCES"):
-        constraints.append(_parse_reference(cursor, name, (column.name,), position))
+        constraints.append(_parse_reference(cursor, name, (column.name,), False, position=position, of_column=True))
     elif cursor.accept("DEFAULT"):
         if column.default is not None:
             raise _conflict("multiple default values specified", column)
@@ -450,7 +447,7 @@ def _parse_generated(cursor: Cursor, column: _Column) -> None:
         raise _conflict("GENERATED ALWAYS must be specified", column)
     if column.generated is not None:
         raise _conflict("multiple generation clauses specified", column)
-    column.generated = _parse_condition(cursor)
+    column.generated = parse_parenthesized(cursor)
     if cursor.token.value != "stored":
         raise cursor.unsupported("generated columns without STORED are")
     cursor.advance()

@@ -95,7 +95,7 @@ def _parse_attribute_change(
     parse_cascade(cursor)
     if word == "ALTER":
         return ast.SetType(name, type_, None, position)
-    return ast.AddColumn(ast.ColumnDefinition(name.name, type_, False, None, None, None, position), (), False, position)
+    return ast.AddColumn(ast.ColumnDefinition(name.name, type_, None, None, None, position), (), False, position)
 
 
 def _parse_domain_change(cursor: Cursor, position: int) -> ast.TypeAlteration:
