@@ -19,6 +19,9 @@ _FUNCTIONS = f"""SELECT {_OWNER}, proname, {_TYPES.format("proargtypes")}, proar
     provariadic <> 0 FROM pg_proc o WHERE pronamespace <> 'information_schema'::regnamespace
     AND (proname !~ '^(pg_stat_get|binary_upgrade)_' AND prorettype <> 'cstring'::regtype)"""
 _OPERATORS = f"SELECT {_OWNER}, oprname, {_TYPES.format('ARRAY[oprleft, oprright]')}, NULL, 0, false FROM pg_operator o"
+_CALLED = f"""SELECT proname, {_OWNER} FROM pg_proc o WHERE pronamespace <> 'information_schema'::regnamespace
+    AND proname !~ '^binary_upgrade_|_(in|out|send|recv)$' AND NOT ARRAY[2275, 2281]::oid[] && proargtypes::oid[]
+    AND NOT EXISTS (SELECT FROM pg_operator WHERE oprcode = o.oid AND obj_description(o.oid) ~ '^implementation')"""
 
 
 def main():
@@ -35,6 +38,8 @@ def main():
                     for at, type_ in enumerate(types)
                 ]
                 found[name, owner].add(f"({','.join(parameters)}{'*' * variadic})")
+        for name, owner in server.execute(_CALLED):
+            found.setdefault((name, owner), set())
     SIGNATURES.write_text("".join(f"{' '.join((*key, *sorted(found[key])))}\n" for key in sorted(found)))
 
 

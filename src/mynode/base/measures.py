@@ -6,6 +6,7 @@ from bisect import bisect_left
 from collections import Counter
 from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import UTC, datetime
 from typing import Final
 
 BOUNDS_S: Final = (0.001, 0.002, 0.005, 0.01, 0.02, 0.05, 0.1, 0.2, 0.5, 1.0, 2.0, 5.0, 10.0)
@@ -36,6 +37,17 @@ class Durations:
 
 
 @dataclass(slots=True)
+class Checkpoints:
+    """The checkpoints that were due or were forced, their pages, and the time of writing them and of the final sync."""
+
+    due: int = 0
+    forced: int = 0
+    pages: int = 0
+    writing_s: float = 0.0
+    syncing_s: float = 0.0
+
+
+@dataclass(slots=True)
 class Measures:
     """The counts of one node since it started.
 
@@ -56,4 +68,6 @@ class Measures:
     frames: Counter[int] = field(default_factory=Counter)
     sent_bytes: Counter[int] = field(default_factory=Counter)
     wakes: int = 0
+    checkpoints: Checkpoints = field(default_factory=Checkpoints)
+    started: datetime = field(default_factory=lambda: datetime.now(UTC))
     gauges: dict[tuple[str, str], Callable[[], float]] = field(default_factory=dict)

@@ -440,6 +440,14 @@ class FeatureNotSupportedError(SqlError):
     sqlstate = "0A000"
 
 
+class MissingFunctionError(FeatureNotSupportedError, UndefinedFunctionError):
+    """PostgreSQL has the function, and MyNode does not."""
+
+
+class MissingTypeError(FeatureNotSupportedError, UndefinedTypeError):
+    """PostgreSQL has the type, and MyNode does not."""
+
+
 class SetReturningError(FeatureNotSupportedError):
     """A function that returns rows is called in a clause that needs one value."""
 

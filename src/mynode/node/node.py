@@ -232,7 +232,7 @@ class Node:
         self._locks = self._make_locks()
         self._batcher = self._make_batcher()
         self._front = self._make_front()
-        self._make_gauges()
+        self._make_gauges(files)
 
     def _make_inboxes(self) -> None:
         self._raft_inbox: Inbox[RaftMessage] = Inbox(RAFT_INBOX, RAFT_RESERVE)
@@ -378,7 +378,7 @@ class Node:
             run_blocking=self._surroundings.run_blocking,
         )
 
-    def _make_gauges(self) -> None:
+    def _make_gauges(self, files: NodeFiles) -> None:
         gauges, raft = self.measures.gauges, self.raft
         gauges["disk_free_bytes", ""] = self.space.free_bytes
         gauges["disk_spare_bytes", ""] = self.space.spare_bytes
@@ -386,6 +386,7 @@ class Node:
         gauges["slot_limit_ratio", ""] = self._slot_limits.fullest
         gauges["slots_lost", ""] = self._slot_limits.lost_count
         gauges["page_file_bytes", ""] = self.space.file_bytes
+        gauges["cache_misses", ""] = lambda: files.engine.status().cache_misses
         gauges["leader_changes", ""] = lambda: raft.leader_changes
         gauges["has_lease", ""] = lambda: raft.standing.has_lease
         gauges["queue_length", "raft"] = self._raft_inbox.__len__
@@ -434,6 +435,7 @@ class Node:
             state_machine=self._state_inbox,
             space=self.space,
             compacted=self._compacted,
+            counts=self.measures.checkpoints,
             checkpoint_entries=checkpoint_entries,
             checkpoint_bytes=self._shares.unwritten,
             run_blocking=self._surroundings.run_blocking,

@@ -27,6 +27,7 @@ from mynode.values.inet import Inet
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
+from mynode.values.row_addresses import decode_address, encode_address
 from mynode.values.text import SURE_CHARS, format_real, format_text, formatter, parse_text, text_parser
 from mynode.values.types import (
     BIT,
@@ -145,10 +146,6 @@ def _decode_bits(data: bytes) -> str:
     return bits_of(int.from_bytes(data[4:]) >> -length % 8, length)
 
 
-def _refuse_tid(_: object) -> NoReturn:
-    raise FeatureNotSupportedError("a ctid has no binary format", hint="Cast it to text.")
-
-
 def _refuse_record(_: object) -> NoReturn:
     raise FeatureNotSupportedError(
         "the types in this record are unknown, so it has no binary format",
@@ -198,7 +195,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
     CIDR: _Binary(partial(_encode_inet, is_cidr=True), _decode_cidr),
     MACADDR: _Binary(lambda value: bytes.fromhex(value.replace(":", "")), _decode_macaddr),
     **dict.fromkeys((BIT, VARBIT), _Binary(_encode_bits, _decode_bits)),
-    TID: _Binary(_refuse_tid, _refuse_tid),
+    TID: _Binary(encode_address, decode_address),
     RECORD: _Binary(_encode_record, _refuse_record),
     JSON: _Binary(binary.encode_json, _decode_text),
     JSONB: _Binary(binary.encode_jsonb, _decode_versioned),

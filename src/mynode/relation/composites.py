@@ -1,13 +1,17 @@
 """Values of composite types in the records of rows. Each is bytes: the msgpack array of its entries.
 
 A `bpchar` without a length is stored with its trailing spaces, which no value has in memory (`values.padding`).
+
+A `regclass` or the like is stored as its oid, and gets its name when it is read. So it follows a renamed object.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import ContextVar
 from functools import partial
 from operator import call
+from typing import Final
 
 import msgpack
 
@@ -17,7 +21,15 @@ from mynode.values.packing import pack, unpack_value
 from mynode.values.padding import for_parts, spelled, with_spaces
 from mynode.values.records import Record
 from mynode.values.text import parse_text
-from mynode.values.types import BPCHAR, Row, SqlType, Value, has_rows, uncollated
+from mynode.values.types import BPCHAR, REGISTERED, ObjectId, Row, SqlType, Value, uncollated
+
+
+def by_number(_: SqlType, oid: int) -> ObjectId:
+    """The `OBJECT_NAMER` for work that shows no names, such as building an index."""
+    return ObjectId(oid, str(oid))
+
+
+OBJECT_NAMER: Final[ContextVar[Callable[[SqlType, int], ObjectId]]] = ContextVar("names stored oids", default=by_number)
 
 
 def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Callable[[Row], Row] | None:
@@ -46,15 +58,22 @@ def packed(type_: SqlType, value: Value) -> Value:
     """A value as it is stored."""
     if isinstance(value, Record):
         return pack([packed(field, entry) for (_, field), entry in zip(type_.fields, value.values, strict=True)])
-    if isinstance(value, tuple) and type_.element is not None and type_.element.fields:
+    if isinstance(value, tuple) and type_.element is not None and _has_other_form(type_):
         return change_elements(value, partial(packed, type_.element))
-    return value
+    return value.oid if isinstance(value, ObjectId) else value
+
+
+def _has_other_form(type_: SqlType) -> bool:
+    single = type_.element or type_
+    return bool(single.fields) or single.base in REGISTERED
 
 
 def unpacked(type_: SqlType, value: Value) -> Value:
     """The inverse of `packed`. The catalog has a text instead for the rows that are older than their column."""
-    if not has_rows(type_):
+    if not _has_other_form(type_):
         return value
+    if isinstance(value, int):
+        return OBJECT_NAMER.get()(type_.base, value)
     if isinstance(value, bytes):
         names, types = zip(*type_.fields, strict=True)
         return Record(names, tuple(map(unpacked, types, msgpack.unpackb(value, use_list=False, ext_hook=unpack_value))))

@@ -71,7 +71,8 @@ FOR_SUPERUSERS: Final = frozenset(
         *("deadlock_timeout", "lc_messages", "max_stack_depth", "session_replication_role", "temp_file_limit"),
         *(f"log_{name}" for name in ("duration", "error_verbosity", "lock_waits", "statement", "temp_files")),
         *(f"log_min_{name}" for name in ("duration_statement", "error_statement", "messages")),
-        *(f"track_{name}" for name in ("activities", "counts", "io_timing")),
+        *(f"track_{name}" for name in ("activities", "counts", "functions", "io_timing")),
+        *("compute_query_id", "log_parameter_max_length"),
     )
 )
 """The settings that only superusers may change, as in PostgreSQL."""

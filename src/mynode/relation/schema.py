@@ -20,7 +20,7 @@ from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, USAGE, DefaultGrants,
 from mynode.relation.routines import FIRST_OID as FIRST_OID
 from mynode.relation.routines import Trigger
 from mynode.values.rules import Rules
-from mynode.values.types import BPCHAR, DEFAULT_COLLATION, SqlType, Value, has_rows, record_of, uncollated
+from mynode.values.types import BPCHAR, DEFAULT_COLLATION, REGISTERED, SqlType, Value, has_rows, record_of, uncollated
 
 NO_ID = 0
 """The id of a table, index or sequence that is not in the catalog yet."""
@@ -167,7 +167,9 @@ class Column(Frozen):
     @property
     def is_converted(self) -> bool:
         """Whether records hold its values in another form; see `composites`."""
-        return has_rows(self.type) or (_has_no_length(self.type) and not self.drops_spaces)
+        type_ = self.type
+        is_named = (type_.element or type_).base in REGISTERED
+        return is_named or has_rows(type_) or (_has_no_length(type_) and not self.drops_spaces)
 
 
 class PrimaryKey(Frozen):

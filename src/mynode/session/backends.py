@@ -203,6 +203,15 @@ class Backend:
         self.oldest_version: Callable[[], Version | None] = _nothing
         self.roll_back: Callable[[], None] = _nothing
 
+    @property
+    def statistics(self) -> Statistics:
+        """Those of its node."""
+        return self._backends.statistics
+
+    def databases_of_sessions(self) -> list[str]:
+        """The database of each session of its node."""
+        return [each._data.database for each in self._backends.by_pid.values()]
+
     def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
         """See `Host`."""
         return self._backends.host.older_members(subjects)

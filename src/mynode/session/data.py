@@ -84,7 +84,7 @@ from mynode.sql.binding.privileges import (
     current_role,
     may_become_superuser,
 )
-from mynode.sql.catalog.tables import CURSORS_TABLE, PREPARED_TABLE
+from mynode.sql.catalog.tables import CURSORS_TABLE
 from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
@@ -138,25 +138,6 @@ class SessionRegistry:
         data = SessionData(self, user, user_id)
         self._all.add(data)
         return data
-
-    def statement_rows(self) -> tuple[str, list[Row]]:
-        """The columns and rows of `pg_stat_statements`, with the names of roles and databases instead of oids."""
-        return "userid dbid query calls errors total_exec_time min_exec_time max_exec_time mean_exec_time rows", [
-            (
-                *who,
-                counts.text,
-                each.calls,
-                each.errors,
-                1000 * each.total_s,
-                1000 * each.least_s,
-                1000 * each.most_s,
-                1000 * each.total_s / each.calls,
-                each.rows,
-            )
-            for counts in self.statistics.all()
-            for who, each in counts.totals.items()
-            if each.calls
-        ]
 
     def end(self, data: SessionData) -> None:
         """Forget the data of a session that has ended."""
@@ -700,9 +681,7 @@ class SessionData:
         """See `SessionSettings.statement_rows`."""
         if table == CURSORS_TABLE:
             return cursor_rows(self.cursors, self.backend.client.names)
-        if table == PREPARED_TABLE:
-            return prepared_rows(self.state.prepared, self.backend.client.names)
-        return self._others.statement_rows()
+        return prepared_rows(self.state.prepared, self.backend.client.names)
 
     def restore(self, encoded: bytes) -> None:
         """Adopt the state that a client sends after it has reconnected or moved from another node.

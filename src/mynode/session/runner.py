@@ -261,15 +261,14 @@ class Runner:
     def import_snapshot(self, block: TransactionBlock, name: str) -> Steps[None]:
         """SET TRANSACTION SNAPSHOT: begin on the version that `pg_export_snapshot` has named, as `pg_dump --jobs` does.
 
+        The transaction becomes READ ONLY, because nothing could validate its writes against so old a view.
         If the catalog has changed since, the role may have lost privileges. Only a superuser can go on then.
         """
         if block.coordinator is not None:
             raise ActiveTransactionError("SET TRANSACTION SNAPSHOT must be called before any query")
         level = self.level_of(block.isolation)
-        if level is Level.READ_COMMITTED or not block.is_read_only:
-            raise FeatureNotSupportedError(
-                "a snapshot-importing transaction must be READ ONLY, and SERIALIZABLE or REPEATABLE READ"
-            )
+        if level is Level.READ_COMMITTED:
+            raise FeatureNotSupportedError("a snapshot-importing transaction must be SERIALIZABLE or REPEATABLE READ")
         if not (name.isascii() and name.isdecimal() and len(name) < _VERSION_DIGITS):
             raise InvalidParameterValueError(f'invalid snapshot identifier: "{shortened(name)}"')
         newest = yield from open_view(OpenFreshView())
@@ -277,6 +276,7 @@ class Runner:
         is_superuser = current_role(self._engine.catalog(self.transaction(newest))).is_superuser
         if not is_superuser and newest.newest_exceeds(CATALOG, CATALOG_END, past.version):
             raise serialization_failure(level, "a change of the schema or of privileges since the snapshot")
+        block.set_modes(None, is_read_only=True)
         block.open(self.coordinator(self.transaction(past, record_reads=False), level)).keeps_view = True
         block.has_snapshot = block.is_imported = True
 

@@ -192,7 +192,8 @@ class Session:
 
     def count(self, seconds: float, rows: int, sqlstate: str | None, calls: int = 1) -> None:
         """Count the last statement, which has ended; see `Statistics.add`."""
-        self._registry.statistics.add(self.data.backend.sql, self.data.run_by, seconds, rows, sqlstate, calls)
+        data = self.data
+        self._registry.statistics.add(data.backend.sql, data.run_by, seconds, rows, sqlstate, calls, data.block is None)
 
     def count_calls(self, further: int) -> None:
         """The statement that has ended stood for so many others, whose time counts for it."""

@@ -110,6 +110,11 @@ def read_real(name: str, text: str) -> str:
     return f"{float(text):g}"
 
 
+def read_cost_limit(name: str, text: str) -> str:
+    """Like `read_real`, or -1 for none."""
+    return "-1" if _HOURS.fullmatch(text) and float(text) == -1 else read_real(name, text)
+
+
 def read_fraction(name: str, text: str) -> str:
     """Reads a number from 0 to 1."""
     if float(read := read_real(name, text)) > 1:

@@ -51,6 +51,7 @@ from mynode.session.setting_values import (
     any_text,
     only,
     read_boolean,
+    read_cost_limit,
     read_date_style,
     read_encoding,
     read_fraction,
@@ -59,6 +60,7 @@ from mynode.session.setting_values import (
     read_search_path,
     read_time_zone,
 )
+from mynode.session.statistics import STATEMENTS_KEPT
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
@@ -399,14 +401,16 @@ def described(name: str, text: str, settings: Settings) -> Row:
         setting.read,
         [text, setting.default, settings.initial.get(name, settings.defaults.get(name, setting.default))],
     )
-    kind = "bool" if setting.default in ("on", "off") else "integer" if setting.default.isdecimal() else "string"
+    is_integer = setting.default.removeprefix("-").isdecimal()
+    kind = "bool" if setting.default in ("on", "off") else "integer" if is_integer else "string"
+    kind = "real" if kind == "string" and name.endswith("_factor") else kind
     more: Row = (None, None, None, None)
     if isinstance(read, Integer):
         values = [str(read.number(name, value)) for value in values]
         kind, more = "integer", (read.unit or None, str(read.least), str(read.most), None)
     elif isinstance(read, OneOf):
         kind, more = "enum", (None, None, None, read.words)
-    elif read in (read_real, read_fraction):
+    elif read in (read_real, read_fraction, read_cost_limit):
         kind = "real"
     context = "user" if read is not None else "sighup" if name == HISTORY_RETENTION else "internal"
     context = "sighup" if name in OF_CLUSTER else context
@@ -459,29 +463,63 @@ SLOT_SIZE: Final = Integer("MB", -1)
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
 _FACTS: Final = {
+    "archive_mode": "off",
     "autovacuum": "on",
     "block_size": str(PAGE_BYTES),
+    "cluster_name": "",
     "data_checksums": "on",
     "fsync": "on",
     "hot_standby": "off",
     "integer_datetimes": "on",
     "lc_collate": "C",
     "lc_ctype": "C.UTF-8",
+    "log_timezone": "UTC",
+    "logging_collector": "off",
     "max_connections": str(MAX_CONNECTIONS),
     "max_prepared_transactions": "0",
     "max_replication_slots": "0",
     "max_wal_senders": "0",
     "max_worker_processes": "0",
-    "shared_preload_libraries": "",
+    "pg_stat_statements.max": str(STATEMENTS_KEPT),
+    "reserved_connections": "0",
+    "shared_preload_libraries": "pg_stat_statements",
+    "superuser_reserved_connections": "0",
+    "synchronous_standby_names": "",
+    "track_activity_query_size": "1024",
+    "track_commit_timestamp": "off",
     "wal_level": "replica",
+}
+_OF_POSTGRESQL: Final = {
+    "autovacuum_analyze_scale_factor": "0.1",
+    "autovacuum_analyze_threshold": "50",
+    "autovacuum_freeze_max_age": "200000000",
+    "autovacuum_max_workers": "3",
+    "autovacuum_multixact_freeze_max_age": "400000000",
+    "autovacuum_vacuum_cost_delay": "2",
+    "autovacuum_vacuum_cost_limit": "-1",
+    "autovacuum_vacuum_insert_scale_factor": "0.2",
+    "autovacuum_vacuum_insert_threshold": "1000",
+    "autovacuum_vacuum_scale_factor": "0.2",
+    "autovacuum_vacuum_threshold": "50",
+    "max_function_args": "100",
+    "max_locks_per_transaction": "64",
+}
+"""Tools show these as the defaults of a table's storage parameters, or compute limits from them."""
+_VACUUM_AGES: Final = {
+    "freeze_min": 50_000_000,
+    "freeze_table": 150_000_000,
+    "multixact_freeze_min": 5_000_000,
+    "multixact_freeze_table": 150_000_000,
 }
 _PLAIN_LOCALE: Final = ("C", "POSIX", "C.UTF-8", "C.utf8", "")
 _FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
     "array_nulls": (read_boolean, "on"),
+    "createrole_self_grant": (any_text, ""),
     "default_table_access_method": (any_text, "heap"),
     "default_tablespace": (any_text, "", "pg_default"),
     "default_with_oids": (read_boolean, "off"),
     "idle_session_timeout": (DURATION, "0"),
+    "lo_compat_privileges": (read_boolean, "off"),
     "lc_monetary": (any_text, *_PLAIN_LOCALE),
     "lc_numeric": (any_text, *_PLAIN_LOCALE),
     "lc_time": (any_text, *_PLAIN_LOCALE),
@@ -494,7 +532,7 @@ _FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
 """Settings whose other values would change results: the reader, the supported value, and what means the same."""
 _PLANNER_SWITCHES: Final = """async_append bitmapscan gathermerge hashagg hashjoin incremental_sort indexonlyscan
     indexscan material memoize mergejoin nestloop parallel_append parallel_hash partition_pruning seqscan sort
-    tidscan"""
+    tidscan distinct_reordering group_by_reordering presorted_aggregate self_join_elimination"""
 _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     # Advice for PostgreSQL's planner, and limits of its executor.
     **{f"enable_{name}": ("on", read_boolean) for name in _PLANNER_SWITCHES.split()},
@@ -511,8 +549,13 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "from_collapse_limit": ("8", Integer("", 1)),
     "geqo": ("on", read_boolean),
     "jit": ("off", read_boolean),
-    **{f"jit_{name}_cost": ("100000", read_real) for name in ("above", "inline_above", "optimize_above")},
+    **{f"jit_{name}_cost": ("100000", read_cost_limit) for name in ("above", "inline_above", "optimize_above")},
     "force_parallel_mode": ("off", OneOf(("off", "on", "regress"))),
+    "debug_parallel_query": ("off", OneOf(("off", "on", "regress"))),
+    **{f"jit_{name}": ("on", read_boolean) for name in ("expressions", "tuple_deforming")},
+    "recursive_worktable_factor": ("10", read_real),
+    "maintenance_io_concurrency": ("16", Integer("", 0, 1_000)),
+    "io_combine_limit": ("128kB", Integer("8kB", 1, 128)),
     "geqo_threshold": ("12", Integer("", 2)),
     "hash_mem_multiplier": ("2", read_real),
     "max_stack_depth": ("2MB", Integer("kB", 100)),
@@ -529,6 +572,13 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "log_temp_files": ("-1", Integer("kB", -1)),
     **{f"track_{name}": ("on", read_boolean) for name in ("activities", "counts")},
     "track_io_timing": ("off", read_boolean),
+    "track_functions": ("none", OneOf(("none", "pl", "all"))),
+    "pg_stat_statements.track": ("top", OneOf(("none", "top", "all"))),
+    "compute_query_id": ("auto", OneOf(("auto", "regress", "on", "off"))),
+    "stats_fetch_consistency": ("none", OneOf(("none", "cache", "snapshot"))),
+    "log_parameter_max_length": ("-1", Integer("", -1)),
+    "log_parameter_max_length_on_error": ("0", Integer("", -1)),
+    "client_connection_check_interval": ("0", DURATION),
     "tcp_user_timeout": ("0", Integer("ms", 0)),
     "log_statement": ("none", OneOf(("none", "ddl", "mod", "all"))),
     **{f"tcp_keepalives_{name}": ("0", Integer("s" * (name != "count"), 0)) for name in ("idle", "interval", "count")},
@@ -553,6 +603,11 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "gin_pending_list_limit": ("4MB", Integer("kB", 64)),
     "temp_tablespaces": ("", any_text),
     "vacuum_cost_delay": ("0", any_text),
+    "vacuum_buffer_usage_limit": ("2MB", Integer("kB")),
+    "vacuum_truncate": ("on", read_boolean),
+    **{f"vacuum_{name}_age": (str(age), Integer()) for name, age in _VACUUM_AGES.items()},
+    "icu_validation_level": ("warning", OneOf(("disabled", *_MESSAGE_LEVELS))),
+    "md5_password_warnings": ("on", read_boolean),
     "vacuum_cost_limit": ("200", Integer("", 1, 10_000)),
     "xmlbinary": ("base64", OneOf(("base64", "hex"))),
     "xmloption": ("content", OneOf(("content", "document"))),
@@ -633,6 +688,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", OneOf(LEVELS)),
     READ_ONLY: Setting("off", "Whether this transaction is READ ONLY.", read_boolean),
+    **{name: Setting(value, "PostgreSQL's default; has no effect.") for name, value in _OF_POSTGRESQL.items()},
     **{name: Setting(value, "Cannot be changed.") for name, value in _FACTS.items()},
     **{
         name: Setting(value, "Other values are not supported.", only(value, *synonyms, read=read))

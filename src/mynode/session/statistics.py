@@ -12,15 +12,21 @@ The names of savepoints are replaced too, since frameworks invent a new one each
 from __future__ import annotations
 
 import re
+from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass, field
+from datetime import datetime
+from functools import partial
 from math import inf
 from typing import Final, TypeAlias
+lazy import hashlib
 
 from mynode.base.limits import LONG_TEXT_CHARS
 from mynode.base.measures import KINDS, Measures
 from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.masking import without_literals
 from mynode.sql.syntax.shapes import shape_of
+from mynode.values.types import Row
 
 RunBy: TypeAlias = tuple[str, str]
 """The names of a role and a database."""
@@ -28,7 +34,17 @@ STATEMENTS_KEPT: Final = 5_000
 _MOST_TOTALS: Final = 64
 """If more roles and databases run one statement, the totals with the fewest calls are forgotten."""
 _WORD_CHARS: Final = 20
+_ROLLBACKS: Final = frozenset(("rollback", "rollback;", "abort", "abort;"))
 _SAVEPOINT: Final = re.compile(r'((?:RELEASE |ROLLBACK TO )?SAVEPOINT) (?:"\w+"|\w+);?', re.IGNORECASE)
+
+
+@dataclass(slots=True)
+class _Transactions:
+    """How the transactions of one database have ended, for `pg_stat_database`."""
+
+    since: datetime
+    committed: int = 0
+    rolled_back: int = 0
 
 
 @dataclass(slots=True)
@@ -62,10 +78,15 @@ class StatementCounts:
 
 
 class Statistics:
-    """The statements of one node. If there are too many different ones, the least recently run are forgotten."""
+    """The statements of one node. If there are too many different ones, the least recently run are forgotten.
+
+    This is `sql.functions.backends.NodeStatistics`.
+    """
 
     def __init__(self, measures: Measures) -> None:
-        self._measures = measures
+        self.measures = measures
+        self.started = self.statements_since = measures.started
+        self._transactions: defaultdict[str, _Transactions] = defaultdict(partial(_Transactions, self.started))
         self._known: RecentlyUsed[str, StatementCounts] = RecentlyUsed(STATEMENTS_KEPT)
 
     def counts_of(self, sql: str) -> StatementCounts:
@@ -81,7 +102,16 @@ class Statistics:
                     self._known.put(name, len(name), found)
         return found
 
-    def add(self, sql: str, by: RunBy, seconds: float, rows: int, sqlstate: str | None = None, calls: int = 1) -> None:
+    def add(
+        self,
+        sql: str,
+        by: RunBy,
+        seconds: float,
+        rows: int,
+        sqlstate: str | None = None,
+        calls: int = 1,
+        ends_transaction: bool = True,
+    ) -> None:
         """Count runs that have ended alike: after this time, with so many rows each, or with this error code."""
         counts = self.counts_of(sql)
         totals = counts.totals.get(by) or counts.totals_for(by)
@@ -91,14 +121,57 @@ class Statistics:
         totals.total_s += calls * seconds
         if not totals.least_s <= seconds <= totals.most_s:
             totals.least_s, totals.most_s = min(totals.least_s, seconds), max(totals.most_s, seconds)
-        self._measures.statements[counts.kind].add(seconds, calls)
+        self.measures.statements[counts.kind].add(seconds, calls)
         if sqlstate is not None:
             totals.errors += calls
-            self._measures.errors[counts.kind, sqlstate] += calls
+            self.measures.errors[counts.kind, sqlstate] += calls
+        if ends_transaction:
+            if sqlstate is None and counts.word not in _ROLLBACKS:
+                self._transactions[by[1]].committed += calls
+            else:
+                self._transactions[by[1]].rolled_back += calls
 
     def all(self) -> list[StatementCounts]:
         """The counts of all statements."""
         return list({id(counts): counts for counts in self._known.entries()}.values())
+
+    def statements(self) -> list[tuple[RunBy, int, str, Row]]:
+        """See `NodeStatistics`."""
+        return [
+            (who, _query_id(counts.text), counts.text, _figures(each))
+            for counts in self.all()
+            for who, each in counts.totals.items()
+            if each.calls
+        ]
+
+    def reset_statements(self, is_meant: Callable[[str, str, int], bool] | None, now: datetime) -> None:
+        """See `NodeStatistics`."""
+        for counts in self.all():
+            query_id = _query_id(counts.text)
+            counts.totals = {
+                who: each for who, each in counts.totals.items() if is_meant and not is_meant(*who, query_id)
+            }
+        if is_meant is None:
+            self.statements_since = now
+
+    def transactions_in(self, database: str) -> tuple[int, int, datetime]:
+        """See `NodeStatistics`."""
+        ended = self._transactions[database]
+        return ended.committed, ended.rolled_back, ended.since
+
+    def reset_transactions(self, database: str, now: datetime) -> None:
+        """See `NodeStatistics`."""
+        self._transactions[database] = _Transactions(now)
+
+
+def _query_id(text: str) -> int:
+    """The same on all nodes, so that a monitor can add up their rows."""
+    return int.from_bytes(hashlib.blake2b(text.encode(), digest_size=8).digest(), signed=True)
+
+
+def _figures(totals: Totals) -> Row:
+    times_s = totals.total_s, totals.least_s, totals.most_s, totals.total_s / totals.calls
+    return totals.calls, totals.errors, *(1_000 * each for each in times_s), totals.rows
 
 
 def _key_of(sql: str) -> str:

@@ -5,10 +5,12 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import nullcontext
 from dataclasses import replace
-from functools import cache, partial
+from functools import cache, lru_cache, partial
+from types import SimpleNamespace
 from typing import Final, get_args
 
 from mynode.base.frozen import Frozen
+from mynode.base.limits import ROWS_PER_BATCH
 from mynode.base.once import once
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnError
@@ -18,6 +20,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.acl import allows
 from mynode.relation.catalog import Catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
+from mynode.relation.composites import OBJECT_NAMER, by_number
 from mynode.relation.keys import routine_record_key, row_prefix, table_record_key
 from mynode.relation.names import RelationKey, schema_of
 from mynode.relation.roles import EVERYBODY, INSERT, USAGE
@@ -42,6 +45,7 @@ from mynode.sql.execution import copied, literal_casts, suspended
 from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
+from mynode.sql.functions.object_names import named_object
 from mynode.sql.functions.sequences import calls_sequence
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize
@@ -59,7 +63,7 @@ from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
 from mynode.sql.variants.dispatch import Variants
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
-from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_object_ids, has_rows, is_composite, uncollated
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.materialized import api as materialized
@@ -192,6 +196,13 @@ def plan_statement(
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
         if any(map(mentions_ctid, (text, *(view.query for view in tables.used_views.values())))):
             execute = _with_versions(execute)
+        if any(
+            has_object_ids(column.type)
+            for table in tables.used.values()
+            for column in table.columns
+            if column.is_converted
+        ):
+            execute = _with_object_names(execute)
         wholes = [deep(column.whole_type) for column in _plan_columns(node)]
         if (for_clients := _for_columns(wholes, _as_sent)) is not None:
             execute = _converted(execute, for_clients)
@@ -307,6 +318,26 @@ def _with_versions(execute: Execute) -> Execute:
     def run(context: ExecutionContext) -> Execution:
         row_versions.begin(context)
         return execute(context)
+
+    return run
+
+
+def _with_object_names(execute: Execute) -> Execute:
+    """For tables with columns such as `regclass`. A cursor's batches can have other statements between them."""
+
+    def run(context: ExecutionContext) -> Execution:
+        names = SimpleNamespace(facts=context.unrecorded_facts)
+        name = lru_cache(ROWS_PER_BATCH)(partial(named_object, names))
+
+        def use_names() -> None:
+            use_types(context.unrecorded_catalog())
+            OBJECT_NAMER.set(name)
+
+        use_names()
+        try:
+            return (yield from map_batches(execute(context), before=use_names))
+        finally:
+            OBJECT_NAMER.set(by_number)
 
     return run
 

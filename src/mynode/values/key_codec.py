@@ -83,7 +83,7 @@ from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
 from mynode.values.numeric_keys import INVERTED, encode_numeric
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
-from mynode.values.types import Value
+from mynode.values.types import ObjectId, Value
 
 FALSE_TAG: Final = 0x10
 TRUE_TAG: Final = 0x11
@@ -262,6 +262,7 @@ _ENCODERS: Final = _Encoders(
         NoneType: lambda _: _NULL,
         bool: lambda value: _TRUE if value else _FALSE,
         int: lambda value: _TAGGED_WORD.pack(INTEGER_TAG, value + INTEGER_OFFSET),
+        ObjectId: lambda value: encode_value(value.oid),
         float: _encode_float,
         Decimal: lambda value: _NUMERIC + encode_numeric(value),
         str: lambda value: _TEXT + value.encode().replace(b"\0", b"\0\xff") + b"\0",

@@ -44,6 +44,7 @@ from mynode.values.range_forms import format_range, parse_range
 from mynode.values.ranges import Multirange, Range
 from mynode.values.reals import exact, to_real
 from mynode.values.records import Record, format_record, split_record
+from mynode.values.row_addresses import parse_address
 from mynode.values.styles import styles
 from mynode.values.time_zones import to_moment
 from mynode.values.types import (
@@ -94,7 +95,6 @@ lazy from mynode.values.extended import api as extended_types
 _INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
 _UUID_FORM: Final = re.compile(r"\{(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}\}|(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}", re.IGNORECASE)
-_TID_FORM: Final = re.compile(r"\([0-9a-f]+,[0-9]+\)")
 _FLOAT_WORDS: Final = {"nan": math.nan, "inf": math.inf, "infinity": math.inf}
 _BOOLEAN_WORDS: Final = {
     **dict.fromkeys(("t", "tr", "tru", "true", "y", "ye", "yes", "on", "1"), True),
@@ -500,7 +500,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     MACADDR: parse_macaddr,
     BIT: parse_bits,
     VARBIT: parse_bits,
-    TID: lambda text: text if _TID_FORM.fullmatch(text) else None,
+    TID: parse_address,
     JSON: Json.parse,
     JSONB: Jsonb.parse,
     JSONPATH: _parse_path,

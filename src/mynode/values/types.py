@@ -396,7 +396,7 @@ TEXTS: Final = (TEXT, BPCHAR, *SAME_AS_TEXT)
 LOOSE_TEXTS: Final = {"text?": TEXT, "varchar?": VARCHAR}
 """Names for the type of a parameter that has it only if the statement is valid so. Drivers send many types as texts."""
 REGISTERED: Final = (REGCLASS, REGTYPE, REGPROC, REGPROCEDURE, REGOPER, REGROLE, REGNAMESPACE)
-"""The types whose values are numbers of objects in the catalog, shown as names (`ObjectId`). No column has them."""
+"""The types whose values are numbers of objects in the catalog, shown as names (`ObjectId`)."""
 VECTORS: Final = (INT2VECTOR, OIDVECTOR)
 """Arrays in the catalog whose first element has the subscript 0 (`arrays.Vector`). No column has them."""
 INTEGERS: Final = (SMALLINT, INTEGER, BIGINT)
@@ -459,6 +459,11 @@ def has_rows(type_: SqlType) -> bool:
     return bool((type_.element or type_).fields)
 
 
+def has_object_ids(type_: SqlType) -> bool:
+    """Whether a value can be an `ObjectId`, or have one as an element or a field."""
+    return any(part.base in REGISTERED for part in type_.parts())
+
+
 def is_extended_type(type_: SqlType) -> bool:
     """Whether this is one of `EXTENDED_TYPES` or is `keyed`, or is an array of such a type."""
     return type_.oid in _EXTENDED_OIDS or type_.is_keyed
@@ -476,6 +481,7 @@ def is_stored(type_: SqlType) -> bool:
         single.category in (Category.ENUM, Category.RANGE)
         or is_composite(single)
         or is_extended_type(single)
+        or single.base in REGISTERED
         or (single.base in STORED_TYPES and type_ not in VECTORS)
     )
 

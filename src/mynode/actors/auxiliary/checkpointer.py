@@ -37,6 +37,7 @@ from mynode.base.limits import (
     MIN_LOG_MARGIN_BYTES,
     SNAPSHOT_IDLE_S,
 )
+from mynode.base.measures import Checkpoints
 from mynode.machine.machine import Machine
 from mynode.raft.effects import InstallSnapshot, LoadSnapshot, Snapshot, StoreSnapshotChunk
 from mynode.raft.events import SnapshotInstalled, SnapshotLoaded, SnapshotStored
@@ -98,7 +99,9 @@ class CheckpointerActor:
         checkpoint_entries: int = CHECKPOINT_ENTRIES,
         checkpoint_bytes: int = CHECKPOINT_BYTES,
         run_blocking: RunBlocking = in_thread,
+        counts: Checkpoints | None = None,
     ) -> None:
+        self._counts = counts or Checkpoints()
         self._engine = engine
         self._disk = disk
         self._inbox = inbox
@@ -223,7 +226,8 @@ class CheckpointerActor:
             if checkpoint is None:
                 self._space.checkpoint_is_stuck = False
                 return 0
-            synced_pages, began_s = 0, trio.current_time()
+            synced_pages, first_s = 0, trio.current_time()
+            began_s = first_s
             while checkpoint.write_slice():
                 slice_s = min(trio.current_time() - began_s, _LONGEST_SLICE_S)
                 if checkpoint.pages_written - synced_pages >= _UNSYNCED_PAGES:
@@ -242,10 +246,19 @@ class CheckpointerActor:
             self._space.checkpointed()
         self._is_disk_full = self._space.checkpoint_is_stuck = False
         log.debug("checkpoint", applied=checkpoint.applied_index, pages=checkpoint.pages_written)
+        self._count(checkpoint.pages_written, began_s - first_s, self._last_s - began_s, force=force)
         margin = max(MIN_LOG_MARGIN_BYTES, min(engine.file_bytes(), MAX_LOG_MARGIN_BYTES)) if keeps_margin else 0
         margin = min(margin, self._space.log_allowance())
         await self._raft.send(CheckpointDone(checkpoint.applied_index, engine.log_needed_after, margin))
         return checkpoint.pages_written
+
+    def _count(self, pages: int, writing_s: float, syncing_s: float, *, force: bool) -> None:
+        counts = self._counts
+        counts.forced += force
+        counts.due += not force
+        counts.pages += pages
+        counts.writing_s += writing_s
+        counts.syncing_s += syncing_s
 
     async def _between_entries[T](self, work: Callable[[], T]) -> T:
         """The state machine does this work, since it may be inside a large entry now."""

@@ -15,6 +15,7 @@ from typing import Final, NamedTuple
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     InvalidSchemaNameError,
+    MissingTypeError,
     SqlError,
     SqlSyntaxError,
     UndefinedColumnError,
@@ -43,6 +44,7 @@ from mynode.relation.names import (
 from mynode.relation.names import TEMPORARY as PG_TEMP
 from mynode.relation.roles import CREATE, DELETE, INSERT, TEMPORARY, TRUNCATE, UPDATE, USAGE
 from mynode.relation.schema import Column, Index, Schema, Sequence, Table, UserType, View, ViewColumn
+from mynode.sql.binding.missing_types import MISSING_TYPES
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.privileges import Need, Object
 from mynode.sql.binding.system_names import listed_tables
@@ -77,7 +79,9 @@ lazy from mynode.sql.collations import api as collations
 
 VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
-_OWN_SYSTEM_TABLES: Final = ("mynode_progress", "pg_stat_statements")
+STATEMENT_VIEWS: Final = ("pg_stat_statements", "pg_stat_statements_info")
+"""They are always in `pg_catalog`, and also in the schema of their extension if that is installed."""
+_OWN_SYSTEM_TABLES: Final = ("mynode_progress", *STATEMENT_VIEWS)
 _CTID: Final = re.compile(r"(?:ctid(?<![a-z_]ctid)|xmin(?<![a-z_]xmin))(?![a-z_0-9])")
 """The whole word. It looks behind only after the letters, because `re` finds these much faster at the start."""
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
@@ -85,6 +89,7 @@ _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 STAND_INS: Final = {
     "aclitem": TEXT,
+    "pg_node_tree": TEXT,
     "unknown": TEXT,
     "sql_identifier": NAME,
     "character_data": VARCHAR,
@@ -416,6 +421,8 @@ def find_column(table: Table, name: str, position: int) -> int:
 
 def undefined_type(name: str, position: int) -> UndefinedTypeError:
     """The error for the name of an unknown type."""
+    if missing := MISSING_TYPES.get(name.removeprefix("_")):
+        return MissingTypeError(f'type "{name}" is not supported', position=position, hint=missing.instead)
     if name in EXTENSION_TYPES:
         return UndefinedTypeError(
             f'type "{name}" does not exist',

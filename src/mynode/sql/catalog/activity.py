@@ -2,19 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from datetime import UTC, datetime, timedelta
-from functools import cache, partial
 from typing import Final
 
-from mynode.base.pausing import with_pauses
 from mynode.relation.catalog import Catalog
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID
 from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
 from mynode.values.types import Row
 
-_HIDDEN: Final = ("<insufficient privilege>", *[None] * 9)
+HIDDEN_TEXT: Final = "<insufficient privilege>"
+_HIDDEN: Final = (HIDDEN_TEXT, *[None] * 9)
 _PG_DATABASE: Final = 1_262
 _WAIT_EVENTS: Final[Mapping[LockType, str]] = {"tuple": "transactionid"}
 """In PostgreSQL, a wait for a row is one for the transaction that holds it. Other waits are named by their type."""
@@ -42,15 +41,6 @@ def _activity(context: BackendContext) -> Iterator[Row]:
             wait = events.get(row.pid, ("IPC", "LockGrant"))
         details = (row.query, address_of(row.client_addr), *times, *wait, row.state, "client backend")
         yield (*names, row.application_name, *(details if may_inspect(catalog, row.usename) else _HIDDEN))
-
-
-def with_visible_texts(rows: Iterable[Row], catalog: Catalog) -> Iterator[Row]:
-    """The rows of `pg_stat_statements`, given rows that begin with a role's name, a database's name and a text."""
-    is_visible = cache(partial(may_inspect, catalog))
-    for user, database, text, *numbers in with_pauses(rows):
-        role = catalog.roles.get(str(user))
-        shown = text if is_visible(str(user)) else _HIDDEN[0]
-        yield None if role is None else role.id, database_oid(catalog, str(database)), shown, *numbers
 
 
 def _locks(context: BackendContext) -> Iterator[Row]:

@@ -33,6 +33,7 @@ from mynode.sql.catalog.row_types import row_types
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.values.types import Row
 lazy from mynode.sql.extensions import api as extensions
+lazy from mynode.sql.planning import definitions
 lazy from mynode.upgrade import definitions as older_definitions
 
 _DEFAULT_OID: Final = 2_604
@@ -48,7 +49,19 @@ _INTERNAL: Final = "i"
 
 def _rules(objects: CatalogObjects) -> Iterator[Row]:
     for view in objects.catalog.all_views():
-        yield objects.rule_oid(view), "_RETURN", objects.oid_of(view.key), "1", "O", True, "<>", view.query
+        yield objects.rule_oid(view), "_RETURN", objects.oid_of(view.key), "1", "O", True, "<>"
+
+
+def _action(objects: CatalogObjects, rule: Row) -> str:
+    """As much of PostgreSQL's node tree as PostgREST reads, to find the keys and the foreign keys of a view."""
+    views = objects.kept(_action, lambda: {objects.rule_oid(each): each for each in objects.catalog.all_views()})
+    view = views[int(str(rule[0]))]
+    origins = definitions.origins_in(view, objects.catalog) if is_bound(view.query) else ()
+    entries = (
+        f"{{TARGETENTRY :resno {number} :resorigtbl {table} :resorigcol {column} :resjunk false}}"
+        for number, (table, column) in enumerate(origins, 1)
+    )
+    return f"({{QUERY :commandType 1 :targetList ({' '.join(entries)})}})"
 
 
 def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
@@ -194,5 +207,7 @@ def _of_indexes(objects: CatalogObjects) -> Iterator[Row]:
 
 DEPENDENCY_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_depend": Filling("classid objid objsubid refclassid refobjid refobjsubid deptype", _dependencies),
-    "pg_catalog.pg_rewrite": Filling("oid rulename ev_class ev_type ev_enabled is_instead ev_qual ev_action", _rules),
+    "pg_catalog.pg_rewrite": Filling(
+        "oid rulename ev_class ev_type ev_enabled is_instead ev_qual", _rules, on_demand={"ev_action": _action}
+    ),
 }

@@ -7,7 +7,6 @@ from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
-    FeatureNotSupportedError,
     InsufficientPrivilegeError,
     InvalidParameterValueError,
     UndefinedColumnError,
@@ -21,6 +20,7 @@ from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, full_path, is_temporary, real_schema, search_path
 from mynode.relation.schema import Index, Schema, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
+from mynode.sql.binding.missing_types import MISSING_TYPES
 from mynode.sql.binding.names import built_in_prefix, visible_type
 from mynode.sql.binding.privileges import current_role, database_named, is_restricted
 from mynode.sql.catalog.definitions import (
@@ -36,7 +36,7 @@ from mynode.sql.catalog.relation_tables import comments_on
 from mynode.sql.catalog.row_types import row_type_with
 from mynode.sql.catalog.system_tables import PG_CATALOG, system_tables
 from mynode.sql.catalog.tables import system_rows, system_rows_with
-from mynode.sql.catalog.types import PSEUDO_TYPES, format_type
+from mynode.sql.catalog.types import UNUSABLE_TYPES, format_type
 from mynode.sql.catalog.user_types import domain_checks, user_types
 from mynode.sql.catalog.view_definition import view_definition
 from mynode.sql.syntax.keywords import quoted
@@ -65,26 +65,6 @@ _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""
 _FUNCTIONS: Final = ("pg_catalog.pg_proc", 1)
 _TYPES: Final = ("pg_catalog.pg_type", 1)
-_IDENTIFIED: Final = {
-    "pg_class": ("relation", "rel"),
-    "pg_type": ("type", "typ"),
-    "pg_proc": ("function", "pro"),
-    "pg_constraint": ("table constraint", "con"),
-    "pg_namespace": ("schema", "nsp"),
-    "pg_database": ("database", "dat"),
-    "pg_authid": ("role", "rol"),
-}
-"""For `pg_identify_object`: what a catalog contains, and how the names of its columns begin."""
-_RELATION_KINDS: Final = {
-    "r": "table",
-    "p": "table",
-    "v": "view",
-    "m": "materialized view",
-    "i": "index",
-    "I": "index",
-    "S": "sequence",
-    "c": "composite type",
-}
 _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_catalog.pg_authid", 1)}
 """The system tables for objects that are not relations, and the ordinal of their names."""
 
@@ -134,7 +114,9 @@ class CatalogFacts:
         if table is _FUNCTIONS and schema is None:
             path = tuple(filterfalse(is_temporary, path))
         rows = system_rows_with(*table, name, self._objects)
-        return [int(str(row[0])) for each in path for row in rows if row[2] == self._objects.schemas.get(each)]
+        found = [int(str(row[0])) for each in path for row in rows if row[2] == self._objects.schemas.get(each)]
+        is_missing = table is _TYPES and name.removeprefix("_") in MISSING_TYPES
+        return sorted(found, key=FIRST_ID.__gt__) if is_missing else found
 
     def _row(self, table: str, oid: int) -> dict[str, Any]:
         """The row of a system table with this oid, by the names of its columns; empty if there is none."""
@@ -150,32 +132,6 @@ class CatalogFacts:
         oids = {name: oid for name, oid in self._objects.schemas.items() if is_temporary(name)}
         own = next((oids.pop(name) for name in search_path() if name in oids), 0)
         return own, list(oids.values())
-
-    def identify(self, catalog: int, oid: int, part: int) -> Row:
-        table = self._objects.relation_with(catalog)
-        if table is None or table.name not in _IDENTIFIED:
-            raise FeatureNotSupportedError(f"objects of the catalog {catalog} cannot be identified")
-        kind, prefix = _IDENTIFIED[table.name]
-        row = self._row(f"{PG_CATALOG}.{table.name}", oid)
-        if not row:
-            return kind, None, None, None
-        name: str | None = quoted(row[f"{prefix}name"])
-        schema = self.name_of(REGNAMESPACE, row.get(f"{prefix}namespace", 0))
-        identity = f"{schema}.{name}" if schema else name
-        if kind == "relation":
-            kind = _RELATION_KINDS[row["relkind"]]
-            columns = system_rows_with("pg_catalog.pg_attribute", 0, oid, self._objects)
-            if 0 < part <= len(columns):
-                kind, identity = f"{kind} column", f"{identity}.{quoted(str(columns[part - 1][1]))}"
-        elif kind == "type" and schema == PG_CATALOG:
-            identity = format_type(oid, None)
-        elif kind == "function":
-            name, identity = None, f"{identity}({self._parameter_types(row, ',')})"
-        elif kind == "table constraint":
-            owner = ("pg_class", row["conrelid"]) if row["conrelid"] else ("pg_type", row["contypid"])
-            on = self.identify(self.relation_oid(f"{PG_CATALOG}.{owner[0]}") or 0, owner[1], 0)[-1]
-            kind, name, identity = kind if row["conrelid"] else "domain constraint", None, f"{name} on {on!s}"
-        return kind, schema, name, identity
 
     def _parameter_types(self, function: dict[str, Any], separator: str) -> str:
         return separator.join(self.format_type(type_, None) for type_ in function["proargtypes"])
@@ -198,7 +154,7 @@ class CatalogFacts:
                 if oid in (type_.oid, type_.array_oid):
                     return visible_type(schema.name, type_.name, self._objects.catalog) + "[]" * (oid != type_.oid)
             known = type_of_oid(oid)
-            return format_type(oid, None) if oid in PSEUDO_TYPES or (known and extension_of(known)) else None
+            return format_type(oid, None) if oid in UNUSABLE_TYPES or (known and extension_of(known)) else None
         if kind is REGPROCEDURE and (row := self._row(_FUNCTIONS[0], oid)):
             is_found = self.function_oid(None, row["proname"], tuple(row["proargtypes"])) == oid
             prefix = "" if is_found else f"{self.name_of(REGNAMESPACE, row['pronamespace'])}."

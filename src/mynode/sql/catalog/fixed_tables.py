@@ -20,10 +20,12 @@ from mynode.sql.catalog.types import (
     conversion_functions,
     facts_of,
     kind_of,
+    missing_type_rows,
     pseudo_type_rows,
     type_rows,
 )
 from mynode.sql.catalog.user_types import label_rows, user_type_rows, user_types
+from mynode.sql.functions.additions import members
 from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.conversions import is_same_value
 from mynode.sql.functions.function import Aggregate
@@ -46,6 +48,7 @@ from mynode.values.types import (
 )
 
 HEAP: Final = 2
+DEFAULT_TABLESPACE: Final = 1_663
 BTREE: Final = METHODS["btree"]
 _HANDLERS: Final = {"btree": "bt", "hash": "hash", "gist": "gist", "gin": "gin", "spgist": "spg", "brin": "brin"}
 """How the names of the methods' handlers begin, in the order of their oids."""
@@ -145,7 +148,7 @@ def _operator_families(objects: CatalogObjects) -> Iterator[Row]:
 
 def _types(objects: CatalogObjects) -> Iterator[Row]:
     kinds: dict[Value, str] = {each.oid: kind_of(each) for each in RANGE_NAMES.values()}
-    for row in type_rows():
+    for row in (*type_rows(), *missing_type_rows()):
         yield *row, _CATALOG, OWNER, kinds.get(row[0], "b"), True, ",", -1, 0, False, None, None, 0
     yield from ((*row, _CATALOG, OWNER, "p", True, ",", -1, 0, False, None, None, 0) for row in pseudo_type_rows())
     yield from user_type_rows(objects)
@@ -171,7 +174,7 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
         yield oid, name, "f", True, False, "i", len(parameters), result, Vector(parameters), name
     called = {
         (function.name, *map(str, function.parameters)): function
-        for function in all_functions()
+        for function in (*all_functions(), *members(None))
         if not function.is_operator
     }
     aggregates = {(aggregate.name, *map(str, _parameters(aggregate))): aggregate for aggregate in AGGREGATES}
@@ -244,7 +247,7 @@ def _databases(objects: CatalogObjects) -> Iterator[Row]:
             database.is_template,
             database.allows_connections,
             database.connection_limit,
-            1663,
+            DEFAULT_TABLESPACE,
             database.locale.collate,
             database.locale.ctype,
             database.locale.icu,
@@ -310,7 +313,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         _databases,
     ),
     "pg_catalog.pg_tablespace": Filling(
-        "oid spcname spcowner", always((1663, "pg_default", OWNER), (1664, "pg_global", OWNER))
+        "oid spcname spcowner", always((DEFAULT_TABLESPACE, "pg_default", OWNER), (1664, "pg_global", OWNER))
     ),
     "pg_catalog.pg_language": Filling(
         "oid lanname lanowner",

@@ -27,6 +27,7 @@ from mynode.values.types import (
     BPCHAR,
     DATE,
     FLOAT,
+    INTEGER,
     INTEGERS,
     INTERVAL,
     NUMERIC,
@@ -235,13 +236,17 @@ _PRECISIONS: Final[Mapping[SqlType, Row]] = {
 _MICROSECONDS: Final = 6
 
 
-def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
-    """The type's name, the length of a text in characters and bytes, the precision, radix and scale of a number, the
-    digits of a time, the fields of an interval, and the type's names in `pg_type`.
-    """
-    type_ = uncollated(type_)
-    kind, arguments = _type_parts(type_)
-    length = arguments[0] if arguments and type_.base in TEXTS else None
+MEASURES: Final = {
+    **dict.fromkeys(("char_max_length", "char_octet_length"), INTEGER),
+    **dict.fromkeys(("numeric_precision", "numeric_precision_radix", "numeric_scale", "datetime_precision"), INTEGER),
+    "interval_type": TEXT,
+}
+
+
+def measures_of(type_: SqlType) -> Row:
+    """The `MEASURES` of a type."""
+    arguments = _type_parts(type_)[1]
+    length = arguments[0] if arguments and (type_.base in TEXTS or type_.category is Category.BITS) else None
     number = _PRECISIONS.get(type_.base, (None, None, None))
     if type_.base is NUMERIC and arguments:
         number = (arguments[0], 10, arguments[1])
@@ -250,10 +255,16 @@ def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
         digits = 0 if type_.base is DATE else min((_MICROSECONDS, *arguments[-1:]))
     most_bytes = None if type_.base not in (TEXT, VARCHAR, BPCHAR) else 4 * length if length else _MOST_BYTES
     fields = type_.name.partition(" ")[2].upper() if type_.base is INTERVAL else None
-    names = _of_type(catalog, type_.oid, facts_of(type_).name)
+    return length, most_bytes, *number, digits, fields or None
+
+
+def _type_columns(catalog: Catalog, type_: SqlType) -> Row:
+    """The type's name, its `MEASURES`, and its names in `pg_type`."""
+    type_ = uncollated(type_)
+    kind, names = _type_parts(type_)[0], _of_type(catalog, type_.oid, facts_of(type_).name)
     if extension := catalog.additions.extension(extension_of(type_) or ""):
         kind, names = kind if type_.element else "USER-DEFINED", (names[0], extension.schema, names[2])
-    return kind, length, most_bytes, *number, digits, fields or None, *names
+    return kind, *measures_of(type_), *names
 
 
 def _type_parts(type_: SqlType) -> tuple[str, tuple[int, ...]]:

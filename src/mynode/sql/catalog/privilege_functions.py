@@ -65,13 +65,13 @@ def has_any_privilege(
 ) -> bool | None:
     """See `CatalogFacts.has_privilege`. A relation is passed already resolved, or as None if it does not exist."""
     catalog = objects.catalog
-    role = current_role(catalog) if user is None else _role(objects, user)
-    wanted = [_without_option(text) for text in privileges.split(",")]
+    role = current_role(catalog) if user is None else asked_role(objects, user)
+    wanted = [without_option(text) for text in privileges.split(",")]
     for name, _ in wanted:
         if name.upper() not in _OF_ROLES if kind == "role" else _LETTERS.get(name.upper(), "?") not in _OF_KINDS[kind]:
             raise InvalidParameterValueError(f'unrecognized privilege type: "{name}"')
     if kind == "role":
-        above = _role(objects, named) if isinstance(named, (int, str)) else None
+        above = asked_role(objects, named) if isinstance(named, (int, str)) else None
         return None if above is None else any(_has_role(catalog, role, above, *each) for each in wanted)
     on: Object | SystemTable | None
     on = catalog.routines.get(named - FIRST_OID) if kind == "function" and isinstance(named, int) else None
@@ -110,14 +110,14 @@ def _has_role(catalog: Catalog, role: Role, above: Role, name: str, with_option:
     return not with_option or role.is_superuser or any(each.id in members for each in admins)
 
 
-def _without_option(text: str) -> tuple[str, bool]:
+def without_option(text: str) -> tuple[str, bool]:
     """A privilege, and whether WITH GRANT OPTION follows."""
     name = " ".join(text.split())
     option = next((each for each in _OPTIONS if name.upper().endswith(each)), "")
     return name[: len(name) - len(option)], bool(option)
 
 
-def _role(objects: CatalogObjects, named: int | str) -> Role:
+def asked_role(objects: CatalogObjects, named: int | str) -> Role:
     """`public`, or an oid that no role has, stands for a role without any grants of its own."""
     if isinstance(named, str):
         return Role(EVERYBODY, named) if named == "public" else find_role(objects.catalog, named)

@@ -10,7 +10,7 @@ from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.relation.schema import Table
-from mynode.sql.catalog.filling import Filling
+from mynode.sql.catalog.filling import Filling, always
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects
 from mynode.values.types import Row
 
@@ -45,6 +45,6 @@ STATISTICS_TABLES: Final[Mapping[str, Filling]] = {
     **{
         f"pg_catalog.pg_{name.format(whose)}": rows for name, rows in _OF_RELATIONS.items() for whose in ("user", "all")
     },
-    "pg_catalog.pg_stat_database": Filling("datid datname", _databases),
+    **dict.fromkeys(("pg_catalog.pg_stat_archiver", "pg_catalog.pg_stat_wal"), Filling("stats_reset", always((None,)))),
     "pg_catalog.pg_stat_database_conflicts": Filling("datid datname", _databases),
 }

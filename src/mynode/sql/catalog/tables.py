@@ -17,19 +17,19 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedTableError
-from mynode.relation.catalog import Catalog
 from mynode.relation.names import full_path
 from mynode.relation.roles import FIRST_IDENTITY, SELECT, identity
 from mynode.sql import plan
-from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames
+from mynode.sql.binding.names import STATEMENT_VIEWS, VIRTUAL_SCHEMAS, TableNames
 from mynode.sql.binding.privileges import PRIVATE_TABLES
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.catalog import dependency_tables, information_schema
 from mynode.sql.catalog.access_tables import ACCESS_TABLES, OF_CURRENT_ROLE
-from mynode.sql.catalog.activity import ACTIVITY_TABLES, with_visible_texts
+from mynode.sql.catalog.activity import ACTIVITY_TABLES
 from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.fixed_tables import FIXED_TABLES
+from mynode.sql.catalog.node_tables import NODE_TABLES
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.owners import Owner, Owners
 from mynode.sql.catalog.progress import PROGRESS_TABLES
@@ -48,15 +48,14 @@ lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
 
-STATEMENTS_TABLE: Final = "pg_catalog.pg_stat_statements"
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
 CURSORS_TABLE: Final = "pg_catalog.pg_cursors"
 PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
 VALUES_TABLE: Final = "pg_catalog.pg_stats"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
-CLUSTER_TABLES: Final = {**ACTIVITY_TABLES, **PROGRESS_TABLES}
+CLUSTER_TABLES: Final = {**ACTIVITY_TABLES, **PROGRESS_TABLES, **NODE_TABLES}
 LIVE_TABLES: Final = frozenset(
-    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, STATEMENTS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
+    (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
 )
 """The tables whose rows come from the running node, not from the catalog."""
 _FILLINGS: Final = {
@@ -93,6 +92,9 @@ def system_table(name: ast.TableName, tables: TableNames, ids: ColumnIds) -> pla
 
     The search path decides between it and a user's table of the same name.
     """
+    extension = tables.catalog.additions.extension(STATEMENT_VIEWS[0]) if name.name in STATEMENT_VIEWS else None
+    if extension is not None and name.schema == extension.schema and not tables.has(name):
+        name = replace(name, schema=PG_CATALOG)
     path = [schema for schema in full_path() if schema in VIRTUAL_SCHEMAS]
     names = [f"{schema}.{name.name}" for schema in (path if name.schema is None else (name.schema,))]
     full_name = next((candidate for candidate in names if candidate in system_tables()), names[0])
@@ -167,7 +169,7 @@ def _finder(name: str, ordinal: int) -> Callable[[Owners, Value], list[Owner] | 
     return filling.by.get(system_tables()[name].columns[ordinal].name) if filling and filling.by else None
 
 
-def live_rows(name: str, settings: SessionSettings | None, now: datetime, catalog: Catalog) -> list[Row]:
+def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
     """The rows of one of the `LIVE_TABLES`, except `VALUES_TABLE` and the `CLUSTER_TABLES`."""
     if name == _ZONES_TABLE:
         return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
@@ -178,7 +180,7 @@ def live_rows(name: str, settings: SessionSettings | None, now: datetime, catalo
         columns, rows = settings.listed()
     else:
         columns, rows = settings.statement_rows(name)
-    return list(completed(name, columns, with_visible_texts(rows, catalog) if name == STATEMENTS_TABLE else rows))
+    return list(completed(name, columns, rows))
 
 
 def _zones(now: datetime) -> Iterator[Row]:

@@ -8,6 +8,7 @@ from functools import cache
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.sql.binding.missing_types import MISSING_TYPES, MissingType
 from mynode.sql.functions.additions import schema_prefix
 from mynode.values.types import (
     ANY_ARRAY,
@@ -182,6 +183,7 @@ PSEUDO_TYPES: Final = {
     2776: ("anynonarray", 4, "P"),
     3500: ("anyenum", 4, "P"),
     3831: ("anyrange", -1, "P"),
+    3838: ("event_trigger", 4, "P"),
     4537: ("anymultirange", -1, "P"),
     5077: ("anycompatible", 4, "P"),
     5078: ("anycompatiblearray", -1, "P"),
@@ -197,6 +199,23 @@ def pseudo_type_rows() -> Iterator[Row]:
         functions = _functions(_OF_ARRAYS.split()) if is_array else (("-", 0),) * 4
         related = RECORD.oid if is_array else 0, RECORD.array_oid if oid == RECORD.oid else 0
         yield oid, name, length, length > 0, category, False, *related, *_as_objects(functions), "i", "p", 0
+
+
+_ONLY_LISTED: Final = {
+    **MISSING_TYPES,
+    "pg_node_tree": MissingType(194, 0, -1, "Z", ""),
+    "aclitem": MissingType(1033, 1034, 16, "U", ""),
+}
+"""Texts stand in for the last two."""
+
+
+def missing_type_rows() -> Iterator[Row]:
+    """Like `type_rows`, for PostgreSQL's types that no value has here."""
+    none, of_arrays = _as_objects((("-", 0),) * 4), _row_type_functions()[1]
+    for name, each in _ONLY_LISTED.items():
+        yield each.oid, name, each.length, False, each.category, False, 0, each.array_oid, *none, "i", "p", 0
+        if each.array_oid:
+            yield each.array_oid, f"_{name}", -1, False, "A", False, each.oid, 0, *of_arrays, "i", "x", 0
 
 
 def row_type_rows(single: tuple[int, str], array: tuple[int, str]) -> tuple[Row, Row]:
@@ -291,15 +310,22 @@ def type_rows(types: Iterable[SqlType] = ()) -> Iterator[Row]:
         )
 
 
-_NO_TYPES: Final = {oid: name for oid, (name, *_) in PSEUDO_TYPES.items()} | {0: "-", 2276: '"any"', 2287: "record[]"}
-"""The names for oids of pseudo-types, in the declarations of functions."""
+UNUSABLE_TYPES: Final = {
+    **{oid: name for oid, (name, *_) in PSEUDO_TYPES.items()},
+    **{each.oid: name for name, each in _ONLY_LISTED.items()},
+    **{each.array_oid: f"{name}[]" for name, each in _ONLY_LISTED.items()},
+    0: "-",
+    2276: '"any"',
+    2287: "record[]",
+}
+"""The names of the types that `pg_type` lists and no value has, by their oids."""
 
 
 def format_type(oid: int, modifier: int | None) -> str:
     """The name of a type as in SQL, with its modifiers, which `SqlType.modifier` has packed into one number."""
     type_ = type_of_oid(oid)
     if type_ is None:
-        return _NO_TYPES.get(oid, "???")
+        return UNUSABLE_TYPES.get(oid, "???")
     if type_.element is not None:
         return f"{format_type(type_.element.oid, modifier)}[]"
     if (extension := extension_of(type_)) is not None:

@@ -26,12 +26,13 @@ from mynode.relation.catalog import (
     table_exists,
     with_new_sequences,
 )
+from mynode.relation.composites import packed
 from mynode.relation.computed import with_own_rules
 from mynode.relation.index_build import create_index
 from mynode.relation.keys import index_prefix, row_prefix, table_record_key
 from mynode.relation.names import RelationKey
 from mynode.relation.rows import TableRows
-from mynode.relation.schema import NO_ID, Table
+from mynode.relation.schema import NO_ID, Column, Table
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql import plan
 from mynode.sql.ddl.existing_rows import check_rows, refuse_nulls
@@ -41,6 +42,7 @@ from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.execution.row_checks import completed
 from mynode.sql.plan.expressions import ColumnValue, columns_of
 from mynode.sql.plan.result import Completion
+from mynode.values.types import Value, has_object_ids
 
 _FEW_KEYS: Final = 200
 """Including tombstones, so that these cannot pile up."""
@@ -69,7 +71,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
         are_enforced = after.only_validates and is_committed and not transaction.notes.keeps_view
         missing = dict(zip([slot for slot, _ in after.missing], values(context), strict=True))
         columns = tuple(
-            replace(column, missing=missing[column.slot]) if column.slot in missing else column
+            _with_missing(column, missing[column.slot]) if column.slot in missing else column
             for column in after.table.columns
         )
         table = with_new_sequences(transaction, replace(after.table, columns=columns))
@@ -107,6 +109,11 @@ def _nothing(key: RelationKey) -> Execute:
         return Completion("ALTER TABLE", -1)
 
     return without_rows(run)
+
+
+def _with_missing(column: Column, value: Value) -> Column:
+    """The catalog would keep only the name of a `regclass`."""
+    return replace(column, missing=packed(column.type, value) if has_object_ids(column.type) else value)
 
 
 def _put(transaction: Transaction, before: Table, table: Table, after: plan.Alteration) -> None:

@@ -21,6 +21,7 @@ from mynode.sql.physical.nodes import TableAccess
 from mynode.sql.physical.vector_forms import simple_ranges
 from mynode.sql.plan.expressions import Expression
 from mynode.values.key_codec import column_encoder
+from mynode.values.row_addresses import key_at
 from mynode.values.types import Row, Value
 
 Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
@@ -99,8 +100,7 @@ def key_encoder(rows: TableRows, path: AccessPath) -> KeyEncoder:
 
 def _key_at(rows: TableRows, address: Sequence[Value]) -> bytes:
     """The key in a `ctid`, or else any key of the table. A filter above the scan compares the address again."""
-    digits = str(address[0])[1:].partition(",")[0]
-    key = bytes.fromhex(digits[: len(digits) & -2])
+    key = key_at(str(address[0]), rows.low)
     return key if rows.low <= key < rows.high else rows.low
 
 

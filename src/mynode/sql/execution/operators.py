@@ -140,7 +140,7 @@ def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
     if name in CLUSTER_TABLES and context.settings is not None:
         columns, rows = CLUSTER_TABLES[name]
         return list(completed(name, columns, rows(context)))
-    return live_rows(name, context.settings, context.now, context.unrecorded_catalog())
+    return live_rows(name, context.settings, context.now)
 
 
 def catalog_rows_with(

@@ -19,6 +19,7 @@ from mynode.sql.functions.inet import MACADDR8_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
 lazy from mynode.sql.extensions import citext, digests, hstore, ltree, trigrams, unaccent, uuids
 lazy from mynode.sql.functions import log_positions
+lazy from mynode.sql.information import functions as information
 lazy from mynode.sql.text_search import functions as text_search
 
 BUILT_IN: Final = "pg_catalog"
@@ -47,10 +48,11 @@ def installed(schemas: Container[str] | None = None) -> tuple[str, ...]:
 @cache
 def _by_owner() -> Mapping[str | None, Sequence[Function]]:
     return {
-        None: (*text_search.FUNCTIONS, *log_positions.FUNCTIONS, *MACADDR8_FUNCTIONS),
+        None: (*text_search.FUNCTIONS, *log_positions.FUNCTIONS, *MACADDR8_FUNCTIONS, *information.FUNCTIONS),
         "citext": citext.FUNCTIONS,
         "hstore": hstore.FUNCTIONS,
         "ltree": ltree.FUNCTIONS,
+        "pg_stat_statements": information.STATEMENT_FUNCTIONS,
         "pg_trgm": trigrams.FUNCTIONS,
         "pgcrypto": digests.FUNCTIONS,
         "unaccent": unaccent.FUNCTIONS,

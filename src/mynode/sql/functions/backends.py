@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import suppress
 from datetime import datetime
 from functools import partial
@@ -12,6 +12,7 @@ from msgspec import Meta
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_TIME_MS, MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.base.measures import Measures
 from mynode.base.pausing import wait_for
 from mynode.base.progress import CopyProgress, Progress
 from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError, SqlError
@@ -24,7 +25,7 @@ from mynode.sql.functions.series import returning
 from mynode.sql.functions.sleeping import Sleep
 from mynode.values.arrays import Array, elements
 from mynode.values.text import parse_text
-from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INET, INTEGER, TEXT, TIMESTAMPTZ, VOID, Value, array_of
+from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INET, INTEGER, TEXT, TIMESTAMPTZ, VOID, Row, Value, array_of
 
 _Time: TypeAlias = Annotated[int, Meta(ge=0, le=1000 * MAX_TIME_MS)]
 """Microseconds since 1970."""
@@ -68,10 +69,37 @@ class Advisory(Protocol):
         """Release a lock."""
 
 
+class NodeStatistics(Protocol):
+    """What the session's node has counted since it `started`; see `session.statistics.Statistics`."""
+
+    measures: Measures
+    started: datetime
+    statements_since: datetime
+
+    def statements(self) -> list[tuple[tuple[str, str], int, str, Row]]:
+        """For `pg_stat_statements`: the role and the database, the id, the text, and the figures of each row."""
+
+    def reset_statements(self, is_meant: Callable[[str, str, int], bool] | None, now: datetime) -> None:
+        """Forget all rows, or those whose role, database and id pass the test."""
+
+    def transactions_in(self, database: str) -> tuple[int, int, datetime]:
+        """How many were committed and rolled back, and since when."""
+
+    def reset_transactions(self, database: str, now: datetime) -> None:
+        """Count them from 0 again."""
+
+
 class SessionBackend(Protocol):
     """The session that runs the statement; see `session.backends.Backend`."""
 
     pid: int
+
+    @property
+    def statistics(self) -> NodeStatistics:
+        """Those of its node."""
+
+    def databases_of_sessions(self) -> list[str]:
+        """The database of each session of its node."""
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of the cluster, or of one."""

@@ -61,9 +61,6 @@ class CatalogFacts(Protocol):
     def temporary_schemas(self) -> tuple[int, list[int]]:
         """The oid of the session's schema of temporary tables, or 0, and the oids of those of other sessions."""
 
-    def identify(self, catalog: int, oid: int, part: int) -> Row:
-        """An object's kind, schema, name and full name. `catalog` is the oid of its table, `part` a column or 0."""
-
     def database_size_bytes(self, named: int | str) -> int | None:
         """The approximate size of a database on one node. Raises `InvalidCatalogNameError` for an unknown name."""
 
@@ -120,9 +117,6 @@ class CatalogFacts(Protocol):
 
     def system_rows(self, table: str, columns: str, oid: int | None = None) -> list[Row]:
         """Some columns, separated by spaces, of a table in `pg_catalog`. `oid` is in its first column."""
-
-    def row_count(self, oid: int) -> int | None:
-        """The estimated number of rows of a table."""
 
     def role_name(self, oid: int) -> str:
         """The name of a role."""
@@ -443,13 +437,6 @@ CATALOG: Final = (
     *(_asking("pg_indexes_size", (type_,), BIGINT, _indexes_size) for type_ in (OID, TEXT)),
     _asking("pg_type_is_visible", (OID,), BOOLEAN, lambda context, oid: context.facts().is_visible_type(oid)),
     _asking("oidvectortypes", (array_of(OID) or OIDVECTOR,), TEXT, _type_names),
-    returning(
-        "pg_identify_object",
-        (OID, OID, INTEGER),
-        (("type", TEXT), ("schema", TEXT), ("name", TEXT), ("identity", TEXT)),
-        lambda context, *address: (context.facts().identify(*address),),
-        takes_context=True,
-    ),
     returning("pg_options_to_table", (TEXT_ARRAY,), (("option_name", TEXT), ("option_value", TEXT)), _options),
     Function("pg_relation_is_publishable", (OID,), BOOLEAN, _yes),
     Function("pg_encoding_to_char", (INTEGER,), NAME, lambda number: _ENCODING if number == _ENCODING_NUMBER else ""),

@@ -14,7 +14,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import Array, elements
 from mynode.values.text import shortened
-from mynode.values.types import BIGINT, BOOLEAN, INTEGER, NAME, OID, TEXT, TEXT_ARRAY, Row
+from mynode.values.types import BOOLEAN, INTEGER, OID, TEXT, TEXT_ARRAY, Row
 
 
 def _privileges(context: CatalogContext, access_list: Array) -> Iterator[Row]:
@@ -39,10 +39,6 @@ def _unquoted(name: str) -> str:
     return name[1:-1].replace('""', '"') if name.startswith('"') else name
 
 
-def _extensions(context: CatalogContext) -> list[Row]:
-    return context.facts().system_rows("pg_available_extensions", "name default_version comment")
-
-
 def _column_property(context: CatalogContext, index: int, number: int, name: str) -> bool | None:
     """How a column of an index is sorted; NULL for other properties."""
     for (options,) in context.facts().system_rows("pg_index", "indoption", index):
@@ -58,10 +54,6 @@ def _column_property(context: CatalogContext, index: int, number: int, name: str
     return None
 
 
-def _live_rows(context: CatalogContext, oid: int) -> int:
-    return context.facts().row_count(oid) or 0
-
-
 _ASKING: Final = partial(returning, takes_context=True)
 FUNCTIONS: Final = (
     _ASKING(
@@ -70,7 +62,6 @@ FUNCTIONS: Final = (
         (("grantor", OID), ("grantee", OID), ("privilege_type", TEXT), ("is_grantable", BOOLEAN)),
         _privileges,
     ),
-    _ASKING("pg_available_extensions", (), (("name", NAME), ("default_version", TEXT), ("comment", TEXT)), _extensions),
     Function(
         "pg_index_column_has_property",
         (OID, INTEGER, TEXT),
@@ -78,10 +69,5 @@ FUNCTIONS: Final = (
         _column_property,
         takes_context=True,
         nullable=True,
-    ),
-    Function("pg_stat_get_live_tuples", (OID,), BIGINT, _live_rows, takes_context=True),
-    *(
-        Function(f"pg_stat_get_{what}", (OID,), BIGINT, lambda _: 0)  # MyNode does not count these.
-        for what in ("dead_tuples", "tuples_inserted", "tuples_updated", "tuples_deleted", "numscans")
     ),
 )

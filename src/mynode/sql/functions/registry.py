@@ -31,7 +31,7 @@ from dataclasses import replace
 from functools import lru_cache, partial, reduce
 from typing import Final, NamedTuple
 
-from mynode.base.sql_errors import AmbiguousFunctionError, SqlError, UndefinedFunctionError
+from mynode.base.sql_errors import AmbiguousFunctionError, MissingFunctionError, SqlError, UndefinedFunctionError
 from mynode.relation.names import SearchPath
 from mynode.sql.functions import (
     advisory_locks,
@@ -117,9 +117,11 @@ from mynode.values.types import (
     has_rows,
     is_comparable,
     is_extended_type,
+    is_in_pg_type,
     is_later_name,
     range_within,
 )
+lazy from mynode.sql.routines import api as routines
 
 
 def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
@@ -183,6 +185,7 @@ _FUNCTIONS: Final = _by_name(function for function in _BUILT_IN_FUNCTIONS if not
 _FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result is TEXT)  # Dumps turn it into btrim.
 
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
+_BOUND_SPECIALLY: Final = ("pg_typeof", "pg_collation_for")
 _CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
@@ -258,8 +261,22 @@ def resolve_function(name: str, types: Sequence[SqlType], position: int, search:
 
 def undefined_function(name: str, types: Sequence[SqlType], position: int) -> UndefinedFunctionError:
     """The error for a call that fits no function."""
+    if (missing := missing_function(name, position)) is not None:
+        return missing
     call = f"{name}({', '.join(map(str, types))})"
     return UndefinedFunctionError(f"function {call} does not exist", position=position, hint=_hint(name))
+
+
+def missing_function(name: str, position: int) -> MissingFunctionError | None:
+    """The error for a name that PostgreSQL has and MyNode lacks; None for other names."""
+    if _exists(name) or owners(name) or is_in_pg_type(name) or not routines.is_in_postgresql(name):
+        return None
+    hint = other_databases.hint_for_function(name) or "A function of this name can be written in SQL or PL/pgSQL."
+    return MissingFunctionError(f"function {name} is not supported", position=position, hint=hint)
+
+
+def _exists(name: str) -> bool:
+    return is_function(name) or name in _AGGREGATE_NAMES or name in WINDOW_FUNCTIONS or name in _BOUND_SPECIALLY
 
 
 def is_function(name: str, schema: str | None = None) -> bool:
@@ -487,7 +504,7 @@ def _accepts(function: Function, types: Sequence[SqlType]) -> bool:
 
 
 def _hint(name: str) -> str:
-    if is_function(name) or name in _AGGREGATE_NAMES or name in WINDOW_FUNCTIONS:
+    if _exists(name):
         return "No function matches the given name and argument types. You might need to add explicit type casts."
     if owners(name):
         return f"Run CREATE EXTENSION {quoted(owners(name)[0] or '')}."

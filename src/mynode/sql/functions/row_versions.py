@@ -13,8 +13,11 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS
 from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
+from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import SystemContext
+from mynode.values.row_addresses import address_of
 from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TID, XID8, array_of
 
 _XID_BITS: Final = 32
@@ -58,7 +61,17 @@ def _xmin(is_locked: bool, context: SystemContext, key: bytes) -> int:
 
 
 def _address(is_locked: bool, context: SystemContext, key: bytes) -> str:
-    return f"({key.hex()},{_xmin(is_locked, context, key)})"
+    catalog = context.unrecorded_catalog()
+    is_in_partition = catalog.has_partitions and key[:ROW_PREFIX_BYTES] in _prefixes_of_partitions(catalog)
+    return address_of(key, _xmin(is_locked, context, key), is_in_partition=is_in_partition)
+
+
+def _prefixes_of_partitions(catalog: Catalog) -> set[bytes]:
+    if _prefixes_of_partitions not in catalog.derived:
+        partitions = (table for table in catalog.tables.values() if table.partition is not None)
+        catalog.derived[_prefixes_of_partitions] = {row_prefix(table.id) for table in partitions}
+    prefixes: set[bytes] = catalog.derived[_prefixes_of_partitions]
+    return prefixes
 
 
 def _catalog_xmin(context: SystemContext) -> int:
@@ -94,7 +107,7 @@ XMIN: Final = [Function("xmin", (BYTEA,), OID, partial(_xmin, each), takes_conte
 ADDRESS: Final = [
     Function("ctid", (BYTEA,), TID, partial(_address, each), takes_context=True) for each in (False, True)
 ]
-"""Likewise `ctid`, which consists of the key and `xmin`. Addresses sort as the keys do."""
+"""Likewise `ctid`; see `values.row_addresses`."""
 NEW_XMIN: Final = Function("xmin", (), OID, lambda context: _own_id(context) & _XID_MASK, takes_context=True)
 """That of a row which the statement has written."""
 CATALOG_XMIN: Final = Function("xmin", (), OID, _catalog_xmin, takes_context=True)

@@ -114,7 +114,7 @@ class SessionSettings(Protocol):
         """The names of the columns, and the rows, of `pg_settings`."""
 
     def statement_rows(self, table: str) -> tuple[str, list[Row]]:
-        """The names of the columns, and the rows, of `pg_stat_statements`, `pg_prepared_statements` or `pg_cursors`."""
+        """The names of the columns, and the rows, of `pg_prepared_statements` or `pg_cursors`."""
 
 
 class SystemContext(CatalogContext, Protocol):
@@ -131,6 +131,9 @@ class SystemContext(CatalogContext, Protocol):
 
     def catalog(self) -> Catalog:
         """The catalog, as a read that is validated."""
+
+    def unrecorded_catalog(self) -> Catalog:
+        """Like `catalog`, but nothing enters the read set."""
 
     def forget_results(self) -> None:
         """Something has changed that functions can read."""

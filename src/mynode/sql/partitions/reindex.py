@@ -116,7 +116,7 @@ def _named_tables(statement: ast.Reindex, tables: TableNames) -> list[Table]:
         table = tables.find_stored(name)
         tables.need(OWNERSHIP, table)
         return with_partitions(table, tables)
-    if kind != "schema" and name.name != catalog.here.name:
+    if kind != "schema" and name.name not in ("", catalog.here.name):
         raise FeatureNotSupportedError("can only reindex the currently open database")
     if kind == "schema" and name.name not in (*catalog.schemas, "pg_catalog", "information_schema"):
         raise InvalidSchemaNameError(f'schema "{name.name}" does not exist', position=name.position)

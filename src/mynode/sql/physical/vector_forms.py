@@ -30,7 +30,7 @@ from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
 from mynode.sql.plan.parts import expressions, inputs, is_repeated, looked_up, nodes
 from mynode.values.compare import has_equal_forms
-from mynode.values.types import NUMERIC, has_rows
+from mynode.values.types import NUMERIC, has_object_ids, has_rows
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -263,5 +263,5 @@ def picked_columns(node: plan.QueryNode) -> tuple[plan.PathScan, list[int]] | No
         return None
     last = max(scan.table.columns[each].slot for each in ordinals)
     passed = [column.type for column in scan.table.columns if column.slot <= last]
-    is_flat = not any(type_.base.element is not None or has_rows(type_) for type_ in passed)
+    is_flat = not any(type_.base.element is not None or has_rows(type_) or has_object_ids(type_) for type_ in passed)
     return (scan, ordinals) if is_flat and last < scan.table.shortest_record else None

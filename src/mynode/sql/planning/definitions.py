@@ -27,6 +27,7 @@ from mynode.sql.binding.stored_expressions import bind_check, bind_default, bind
 from mynode.sql.catalog import facts
 from mynode.sql.catalog.objects import objects_of
 from mynode.sql.functions.object_names import find_object
+from mynode.sql.plan.result import Origin
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.storage.tree import Tree
 from mynode.values.types import SqlType
@@ -92,6 +93,14 @@ def meaning_of(definition: Definition, catalog: Catalog) -> tuple[Any, Notes]:
         tree = loaded(definition.text, definition.query or table_of(definition))
         bind(tree)
     return tree, notes
+
+
+def origins_in(view: View, catalog: Catalog) -> list[Origin]:
+    """For each column of a view, the column of a table or another view that it merely shows. Raises `SqlError`."""
+    use_types(catalog)
+    with binding(view.query, in_utc=False):
+        planner = QueryPlanner(TableNames(catalog, only_defines=True), ParameterTypes({}), ColumnIds())
+        return [column.origin for column in planner.query(loaded(view.query, view)).columns]
 
 
 def object_name(kind: SqlType, text: str, catalog: Catalog) -> str:

@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import count
+from itertools import count, repeat
 
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import MAX_JOINED_TABLES
@@ -316,7 +316,8 @@ class FromPlanner:
         key = self._tables.key(reference.table)
         columns, view = called(query.columns, name, ()), self._tables.view(reference.table) if is_view else None
         if view is not None:  # A client must not take its columns for those of the tables.
-            columns = tuple(replace(column, origin=NO_ORIGIN) for column in columns)
+            origins = zip(repeat(view.oid), count(1)) if self._tables.only_defines else repeat(NO_ORIGIN)
+            columns = tuple(replace(column, origin=next(origins)) for column in columns)
             note_meaning(reference.table, view)
         source = Source(name, columns, qualified=qualified(schema_of(key), reference.table.name), rows_of=view)
         return Rows(query, Scope((as_named(self._with_reads(source), reference),)))

@@ -4,7 +4,8 @@ MyNode's own differ: it has `int8 = int8` where PostgreSQL has an operator for e
 each array type instead of `anyarray`, and functions that PostgreSQL lacks. None of this may hide a user's function.
 
 `signatures.txt` has a line for each name and owner, which is `pg_catalog` or an extension. `=` marks a default, and `*`
-VARIADIC. Signatures with types that MyNode lacks are left out. `tests.postgresql.signatures` writes the file.
+VARIADIC. Signatures with types that MyNode lacks are left out, but not the names of the functions that users call.
+`tests.postgresql.signatures` writes the file.
 """
 
 from __future__ import annotations
@@ -48,6 +49,11 @@ def built_ins(name: str, schema: str) -> Iterator[Routine]:
         extension = current_additions().extension(owner)
         if schema == (INTERNAL if owner == INTERNAL else extension and extension.schema):
             yield from (Routine(NO_ID, schema, name, "function", _parameters(each), VOID.oid) for each in signatures)
+
+
+def is_in_postgresql(name: str) -> bool:
+    """Whether PostgreSQL or one of the installed extensions has a function of this name."""
+    return any(owner == INTERNAL or current_additions().extension(owner) for owner, *_ in _lines().get(name, ()))
 
 
 def searched(schema: str | None) -> list[str]:

@@ -52,7 +52,7 @@ from mynode.sql.binding.whole_types import collation_of, returning, whole_type
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions import json_records, ranges
 from mynode.sql.functions.function import Function, Implementation
-from mynode.sql.functions.registry import choose, is_aggregate, is_function, undefined_function
+from mynode.sql.functions.registry import choose, is_aggregate, is_function, missing_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.plan.expressions import Call, Constant, Expression
 from mynode.sql.routines.built_ins import built_ins, searched
@@ -402,6 +402,9 @@ def _refuse(node: ast.FunctionCall, given: Sequence[SqlType], kind: str, *, is_a
     if is_ambiguous:
         hint = f"Could not choose a best candidate {kind}. {casts}"
         raise AmbiguousFunctionError(f"{call} is not unique", position=node.position, hint=hint)
+    is_unknown = node.schema is None and not candidates_for(node, current_catalog())
+    if is_unknown and (missing := missing_function(node.name, node.position)) is not None:
+        raise missing
     hint = f"No {kind} matches the given name and argument types. {casts}"
     raise UndefinedFunctionError(f"{call} does not exist", position=node.position, hint=hint)
 

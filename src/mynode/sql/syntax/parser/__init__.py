@@ -19,6 +19,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.expressions import parse_expression
+from mynode.sql.syntax.parser.names import parse_type
 from mynode.sql.syntax.parser.queries import parse_insert_values, parse_query
 from mynode.sql.syntax.parser.refused import (
     AboutExtensions,
@@ -26,6 +27,7 @@ from mynode.sql.syntax.parser.refused import (
     AboutPolicies,
     AboutRoutines,
     WithoutEffect,
+    refusal_for,
 )
 from mynode.sql.syntax.parser.statements import parse_statement
 from mynode.sql.syntax.tokens import END
@@ -42,6 +44,15 @@ def parse(text: str, *, is_stored: bool = False) -> ast.Statement:
         UndefinedParameterError: for the parameter $0, or a parameter where none is allowed, with its position.
     """
     _check_size(text)
+    try:
+        return _parse(text, is_stored=is_stored)
+    except SqlSyntaxError as error:
+        if (refusal := refusal_for(error, text)) is not None:
+            raise refusal from None
+        raise
+
+
+def _parse(text: str, *, is_stored: bool) -> ast.Statement:
     cursor = Cursor(text, parse_query, parse_expression)
     cursor.is_stored = is_stored
     if cursor.symbol in (";", END):
@@ -107,6 +118,15 @@ def parse_stored_expression(text: str, *, as_written: bool = False) -> ast.Expre
     expression = parse_expression(cursor)
     cursor.expect(END)
     return expression
+
+
+def parse_type_name(text: str) -> ast.TypeName:
+    """The syntax tree of a text such as `numeric(10, 2)[]`."""
+    _check_size(text)
+    cursor = Cursor(text, parse_query, parse_expression)
+    name = parse_type(cursor)
+    cursor.expect(END)
+    return name
 
 
 def parse_stored_query(text: str) -> ast.Query:

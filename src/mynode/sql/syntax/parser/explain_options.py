@@ -9,9 +9,9 @@ from mynode.base.sql_errors import InvalidParameterValueError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 
-_WITHOUT_EFFECT: Final = frozenset({"settings", "buffers", "wal"})
+_WITHOUT_EFFECT: Final = frozenset({"settings", "buffers", "wal", "memory", "generic_plan"})
 """These options have no effect here."""
-_NEEDS_ANALYZE: Final = ("wal", "timing", "trace")
+_NEEDS_ANALYZE: Final = ("wal", "timing", "trace", "serialize")
 _ON: Final = frozenset({"true", "on", "1"})
 _OFF: Final = frozenset({"false", "off", "0"})
 
@@ -44,6 +44,9 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
                 options = replace(options, without_costs=not _parse_switch(cursor))
             case "summary":
                 options = replace(options, without_summary=not _parse_switch(cursor))
+            case "serialize":
+                word = cursor.advance().value if cursor.token.value in ("none", "text", "binary") else None
+                given["serialize"] = _parse_switch(cursor) if word is None else word != "none"
             case name if name in _WITHOUT_EFFECT:
                 given[name] = _parse_switch(cursor)
             case name:
@@ -51,6 +54,8 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
         if not cursor.accept(","):
             break
     cursor.expect(")")
+    if given.get("generic_plan") and options.analyze:
+        raise InvalidParameterValueError("EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together")
     for name in _NEEDS_ANALYZE:
         if given.get(name) and not options.analyze:
             raise InvalidParameterValueError(f"EXPLAIN option {name.upper()} requires ANALYZE", position=start)

@@ -75,7 +75,7 @@ def parse_maintenance(cursor: Cursor) -> ast.Maintain:
     options = _parse_options(cursor, command)
     tables: list[ast.TableName] = []
     columns: list[tuple[ast.Identifier, ...]] = []
-    while cursor.at_name():
+    while cursor.accept("ONLY") or cursor.at_name():
         tables.append(parse_table(cursor))
         columns.append(parse_columns(cursor) if cursor.symbol == "(" else ())
         if not cursor.accept(","):
@@ -107,7 +107,10 @@ def _parse_options(cursor: Cursor, command: str) -> set[str]:
 
 
 def parse_reindex(cursor: Cursor) -> ast.Reindex:
-    """`REINDEX [(options)] {INDEX | TABLE | SCHEMA | DATABASE | SYSTEM} [CONCURRENTLY] name`."""
+    """`REINDEX [(options)] {INDEX | TABLE | SCHEMA | DATABASE | SYSTEM} [CONCURRENTLY] name`.
+
+    An empty name stands for the session's database.
+    """
     position = cursor.advance().position
     is_concurrent = False
     if cursor.accept("("):
@@ -120,7 +123,10 @@ def parse_reindex(cursor: Cursor) -> ast.Reindex:
         raise cursor.error("INDEX", "TABLE", "SCHEMA", "DATABASE", "SYSTEM")
     cursor.advance()
     is_concurrent |= bool(cursor.accept("CONCURRENTLY"))
-    return ast.Reindex(kind, parse_table(cursor), position, is_concurrent)
+    is_own = kind in ("database", "system") and cursor.symbol in (";", END)
+    return ast.Reindex(
+        kind, ast.TableName(None, "", position) if is_own else parse_table(cursor), position, is_concurrent
+    )
 
 
 _OPTIONS: Final = frozenset({"FULL", "FREEZE", "VERBOSE", "ANALYZE", "ANALYSE"})

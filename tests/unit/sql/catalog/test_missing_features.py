@@ -1,0 +1,55 @@
+"""What PostgreSQL has and MyNode lacks is refused as such, and a mistake still is one."""
+
+import pytest
+
+from tests.support.sql_sessions import SessionDatabase
+
+
+@pytest.fixture(scope="module")
+def session():
+    made = SessionDatabase().session()
+    assert made.answer("CREATE TABLE t (a int, of int)").error is None
+    return made
+
+
+@pytest.mark.parametrize(
+    "sql",
+    [
+        "SELECT '1'::money",
+        "CREATE TABLE shapes (a point[])",
+        "SELECT pg_ls_dir('.')",
+        "SELECT pg_catalog.xpath('a', 'b')",
+        "SELECT xmlelement(name a)",
+        "CREATE SERVER s FOREIGN DATA WRAPPER w",
+        "DROP USER MAPPING IF EXISTS FOR ada SERVER s",
+        "CREATE TRUSTED LANGUAGE plperl",
+        "COMMIT PREPARED 'a'",
+        "ALTER TABLE ALL IN TABLESPACE a SET TABLESPACE b",
+        "CREATE TABLE typed OF pair",
+    ],
+)
+def test_a_missing_feature_has_a_hint(session, sql):
+    error = session.answer(sql).error
+    assert (error.sqlstate, bool(error.hint)) == ("0A000", True)
+
+
+@pytest.mark.parametrize(
+    ("sql", "sqlstate"),
+    [
+        ("SELECT '1'::monee", "42704"),
+        ("SELECT pg_ls_dirs('.')", "42883"),
+        ("SELECT pg_size_bytes(1, 2)", "42883"),
+        ("SELECT t.area FROM t", "42703"),
+        ("CREATE TABLE u (of int int)", "42601"),
+        ("SELECT 'XMLPI (' FROM FROM", "42601"),
+    ],
+)
+def test_a_mistake_is_no_missing_feature(session, sql, sqlstate):
+    assert session.answer(sql).error.sqlstate == sqlstate
+
+
+def test_a_user_can_supply_what_is_missing(session):
+    for sql in ("CREATE TYPE circle AS (radius int)", "CREATE FUNCTION area(c circle) RETURNS int RETURN 3 * c.radius"):
+        assert session.answer(sql).error is None
+    answered = session.answer("SELECT area('(2)'::circle), 'circle'::regtype = pg_typeof('(2)'::circle)")
+    assert list(answered.rows) == [(6, True)]
