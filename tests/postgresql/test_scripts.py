@@ -1,4 +1,4 @@
-"""The statements in `scripts/` answer as PostgreSQL 15 did. Each has a line, and its answer is in the comment below it.
+"""The statements in `scripts/` answer as PostgreSQL 18 did. Each has a line, and its answer is in the comment below it.
 
     python -m tests.postgresql.test_scripts NAME …         asks PostgreSQL again, and writes its answers
 

@@ -77,11 +77,11 @@ create schema s;
 select regexp_replace(pg_get_viewdef(oid, true), '\s+', ' ', 'g') from pg_class where relkind in ('v','m') and relnamespace='r'::regnamespace and relname not in ('v1','w2') order by relname;
 --> [ SELECT 'sad'::r.feeling AS m UNION ALL SELECT 'ok'::r.feeling AS m;]
 --> [ SELECT (json_populate_record(NULL::o.pair, '{}'::json)).m AS x, (json_populate_record(NULL::o.pair, '{}'::json)).x AS m, to_tsvector('r.conf'::regconfig, 'cats'::text) @@ to_tsquery('r.conf'::regconfig, 'cat'::text) AS ts;]
---> [ SELECT CASE tt.mm WHEN 'sad'::r.feeling THEN 'ok'::r.feeling ELSE tt.mm END AS m, COALESCE(tt.mm, 'sad'::r.feeling) AS "coalesce", NULLIF(tt.mm, 'sad'::r.feeling) AS "nullif", GREATEST(tt.mm, 'sad'::r.feeling) AS "greatest", enum_range(NULL::r.feeling) AS enum_range, tt.ms @> '{sad}'::r.feeling[] AS c, tt.ms || 'ok'::r.feeling AS ms, ARRAY['sad'::r.feeling, 'ok'::r.feeling] AS ar FROM r.tt;]
---> [ SELECT tt.id, tt.g AS b FROM r.tt GROUP BY tt.id;]
---> [ SELECT tt.id, tt.mm AS m, r.g(tt.id) AS f FROM r.tt WHERE tt.mm = 'sad'::r.feeling;]
+--> [ SELECT CASE mm WHEN 'sad'::r.feeling THEN 'ok'::r.feeling ELSE mm END AS m, COALESCE(mm, 'sad'::r.feeling) AS "coalesce", NULLIF(mm, 'sad'::r.feeling) AS "nullif", GREATEST(mm, 'sad'::r.feeling) AS "greatest", enum_range(NULL::r.feeling) AS enum_range, ms @> '{sad}'::r.feeling[] AS c, ms || 'ok'::r.feeling AS ms, ARRAY['sad'::r.feeling, 'ok'::r.feeling] AS ar FROM r.tt;]
+--> [ SELECT id, g AS b FROM r.tt GROUP BY id;]
+--> [ SELECT id, mm AS m, r.g(id) AS f FROM r.tt WHERE mm = 'sad'::r.feeling;]
+--> [ SELECT m, i FROM ( VALUES ('sad'::r.feeling,1), ('ok'::r.feeling,2)) x(m, i) WHERE (m = ANY (ARRAY['sad'::r.feeling, 'ok'::r.feeling])) AND (m = ANY ('{sad,ok}'::r.feeling[])) AND m >= 'ok'::r.feeling AND m <= 'sad'::r.feeling;]
 --> [ SELECT tt.m, tt.id, tt.ms, tt.p, tt.n, tt.g AS b, tt.b AS g, tt.v, tt.at, pt.a FROM r.tt tt(id, m, ms, p, n, g, b, v, at, m_1, a) JOIN r.pt pt(a, m) USING (m);]
---> [ SELECT x.m, x.i FROM ( VALUES ('sad'::r.feeling,1), ('ok'::r.feeling,2)) x(m, i) WHERE (x.m = ANY (ARRAY['sad'::r.feeling, 'ok'::r.feeling])) AND (x.m = ANY ('{sad,ok}'::r.feeling[])) AND x.m >= 'ok'::r.feeling AND x.m <= 'sad'::r.feeling;]
 --> [ WITH RECURSIVE r(n) AS ( SELECT 1 AS "?column?" UNION ALL SELECT r_1.n + 1 FROM r r_1 WHERE r_1.n < 2 ) SELECT r.n, z.m FROM r JOIN ( SELECT tt.id AS n, tt.mm AS m FROM r.tt) z USING (n);]
 select conname, pg_get_constraintdef(oid) from pg_constraint where connamespace='r'::regnamespace order by 1;
 --> [pc|CHECK ((((p).m < 100) OR (p = '(200,sad)'::o.pair)))]

@@ -42,7 +42,7 @@ select id from t where lower(b)='own';
 select id from t where pg_catalog.lower(b)='a';
 --> [1]
 select regexp_replace(pg_get_viewdef('before_'), '\s+', ' ', 'g');
---> [ SELECT t.id, (t.id OPERATOR(pg_catalog.=) 1) AS a, (t.id OPERATOR(pg_catalog.=) ANY (ARRAY[1, 2])) AS b, (t.id OPERATOR(pg_catalog.=) ANY (ARRAY[1])) AS c, CASE t.id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(t.id, 1) AS e, ((t.id OPERATOR(pg_catalog.>=) 1) AND (t.id <= 2)) AS f, (t.id IS DISTINCT FROM 1) AS g, (t.b OPERATOR(pg_catalog.~~) 'A'::text) AS h, pg_catalog.lower(t.b) AS i, (pg_catalog.now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, ((t.ci)::text = 'CI'::text) AS k FROM t;]
+--> [ SELECT id, (id OPERATOR(pg_catalog.=) 1) AS a, (id OPERATOR(pg_catalog.=) ANY (ARRAY[1, 2])) AS b, (id OPERATOR(pg_catalog.=) ANY (ARRAY[1])) AS c, CASE id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(id, 1) AS e, ((id OPERATOR(pg_catalog.>=) 1) AND (id <= 2)) AS f, (id IS DISTINCT FROM 1) AS g, (b OPERATOR(pg_catalog.~~) 'A'::text) AS h, pg_catalog.lower(b) AS i, (pg_catalog.now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, ((ci)::text = 'CI'::text) AS k FROM t;]
 reset search_path;
 table before_;
 --> [1|t|t|t|y|NULL|t|f|t|a|t|f]
@@ -67,7 +67,7 @@ table mv;
 --> [f|own]
 --> [f|own]
 select regexp_replace(pg_get_viewdef('own'), '\s+', ' ', 'g');
---> [ SELECT t.id, (t.id OPERATOR(s.=) 1) AS a, (t.id OPERATOR(s.=) ANY (ARRAY[1, 2])) AS b, (t.id OPERATOR(s.=) ANY (ARRAY[1])) AS c, CASE t.id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(t.id, 1) AS e, ((t.id OPERATOR(s.>=) 1) AND (t.id <= 2)) AS f, (t.id IS DISTINCT FROM 1) AS g, (t.b OPERATOR(s.~~) 'A'::text) AS h, s.lower(t.b) AS i, (s.now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, (t.ci OPERATOR(ext.=) 'CI'::ext.citext) AS k, (t.id OPERATOR(s.=) ANY ( SELECT 1)) AS m, (t.id = 1) AS n, lower(t.b) AS o FROM t;]
+--> [ SELECT id, (id OPERATOR(s.=) 1) AS a, (id OPERATOR(s.=) ANY (ARRAY[1, 2])) AS b, (id OPERATOR(s.=) ANY (ARRAY[1])) AS c, CASE id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(id, 1) AS e, ((id OPERATOR(s.>=) 1) AND (id <= 2)) AS f, (id IS DISTINCT FROM 1) AS g, (b OPERATOR(s.~~) 'A'::text) AS h, s.lower(b) AS i, (s.now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, (ci OPERATOR(ext.=) 'CI'::ext.citext) AS k, (id OPERATOR(s.=) ANY ( SELECT 1)) AS m, (id = 1) AS n, lower(b) AS o FROM t;]
 select regexp_replace(pg_get_viewdef('ou'), '\s+', ' ', 'g');
 --> [ SELECT count(*) AS count FROM (t a JOIN t b USING (id));]
 select pg_get_constraintdef(oid) from pg_constraint where conrelid='d'::regclass;
@@ -126,9 +126,19 @@ select row_to_json(i) from v1 i(x);
 set search_path=public,ext;
 create view cv as select ci in ('a','b') a, ci = any(array[ci]) b, ci like 'a' c, ci between 'a' and 'b' d, ci in (select ci from t) e, id operator(s.=) any (array[1]) f, id operator(s.=) any (select 1) g, ci < 'a' i from t;
 select regexp_replace(pg_get_viewdef('cv'), '\s+', ' ', 'g');
---> [ SELECT (t.ci = ANY (ARRAY['a'::citext, 'b'::citext])) AS a, (t.ci = ANY (ARRAY[t.ci])) AS b, (t.ci ~~ 'a'::citext) AS c, ((t.ci >= 'a'::citext) AND (t.ci <= 'b'::citext)) AS d, (t.ci IN ( SELECT t_1.ci FROM t t_1)) AS e, (t.id OPERATOR(s.=) ANY (ARRAY[1])) AS f, (t.id OPERATOR(s.=) ANY ( SELECT 1)) AS g, (t.ci < 'a'::citext) AS i FROM t;]
+--> [ SELECT (ci = ANY (ARRAY['a'::citext, 'b'::citext])) AS a, (ci = ANY (ARRAY[ci])) AS b, (ci ~~ 'a'::citext) AS c, ((ci >= 'a'::citext) AND (ci <= 'b'::citext)) AS d, (ci IN ( SELECT t_1.ci FROM t t_1)) AS e, (id OPERATOR(s.=) ANY (ARRAY[1])) AS f, (id OPERATOR(s.=) ANY ( SELECT 1)) AS g, (ci < 'a'::citext) AS i FROM t;]
 set search_path='';
 select regexp_replace(pg_get_viewdef('public.cv'), '\s+', ' ', 'g');
---> [ SELECT (t.ci OPERATOR(ext.=) ANY (ARRAY['a'::ext.citext, 'b'::ext.citext])) AS a, (t.ci OPERATOR(ext.=) ANY (ARRAY[t.ci])) AS b, (t.ci OPERATOR(ext.~~) 'a'::ext.citext) AS c, ((t.ci OPERATOR(ext.>=) 'a'::ext.citext) AND (t.ci OPERATOR(ext.<=) 'b'::ext.citext)) AS d, (t.ci OPERATOR(ext.=) ANY ( SELECT t_1.ci FROM public.t t_1)) AS e, (t.id OPERATOR(s.=) ANY (ARRAY[1])) AS f, (t.id OPERATOR(s.=) ANY ( SELECT 1)) AS g, (t.ci OPERATOR(ext.<) 'a'::ext.citext) AS i FROM public.t;]
+--> [ SELECT (ci OPERATOR(ext.=) ANY (ARRAY['a'::ext.citext, 'b'::ext.citext])) AS a, (ci OPERATOR(ext.=) ANY (ARRAY[ci])) AS b, (ci OPERATOR(ext.~~) 'a'::ext.citext) AS c, ((ci OPERATOR(ext.>=) 'a'::ext.citext) AND (ci OPERATOR(ext.<=) 'b'::ext.citext)) AS d, (ci OPERATOR(ext.=) ANY ( SELECT t_1.ci FROM public.t t_1)) AS e, (id OPERATOR(s.=) ANY (ARRAY[1])) AS f, (id OPERATOR(s.=) ANY ( SELECT 1)) AS g, (ci OPERATOR(ext.<) 'a'::ext.citext) AS i FROM public.t;]
 select regexp_replace(pg_get_viewdef('public.before_'), '\s+', ' ', 'g');
---> [ SELECT t.id, (t.id = 1) AS a, (t.id = ANY (ARRAY[1, 2])) AS b, (t.id = ANY (ARRAY[1])) AS c, CASE t.id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(t.id, 1) AS e, ((t.id >= 1) AND (t.id <= 2)) AS f, (t.id IS DISTINCT FROM 1) AS g, (t.b ~~ 'A'::text) AS h, lower(t.b) AS i, (now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, ((t.ci)::text = 'CI'::text) AS k FROM public.t;]
+--> [ SELECT id, (id = 1) AS a, (id = ANY (ARRAY[1, 2])) AS b, (id = ANY (ARRAY[1])) AS c, CASE id WHEN 1 THEN 'y'::text ELSE 'n'::text END AS d, NULLIF(id, 1) AS e, ((id >= 1) AND (id <= 2)) AS f, (id IS DISTINCT FROM 1) AS g, (b ~~ 'A'::text) AS h, lower(b) AS i, (now() > '2020-01-01 00:00:00+00'::timestamp with time zone) AS j, ((ci)::text = 'CI'::text) AS k FROM public.t;]
+
+-- With one source, columns have no table name, unless a key would then mean a selected column.
+reset search_path;
+create table public.plain(a int, b int);
+create view public.swapped(b, a) as select a, b from public.plain order by plain.a, b + 1;
+create view public.nested as select a, (select max(b) from public.plain as p where p.a = q.a) as m, q as whole from (select a from public.plain) as q order by a;
+--> ERROR 42P16
+create view public.common as with c as (select a from public.plain) select distinct on (a) a from c;
+select regexp_replace(pg_get_viewdef(name), '\s+', ' ', 'g') from unnest('{swapped,nested,common}'::regclass[]) as name;
+--> ERROR 42P01

@@ -1,4 +1,4 @@
-"""Prints stored expressions exactly as PostgreSQL 15 does, because clients parse the text or compare it with their own.
+"""Prints stored expressions exactly as PostgreSQL 18 does, because clients parse the text or compare it with their own.
 
     written        b IN ('x', 'y') AND price > 0
     printed        ((b = ANY (ARRAY['x'::text, 'y'::text])) AND (price > (0)::numeric))

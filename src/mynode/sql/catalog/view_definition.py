@@ -1,4 +1,4 @@
-"""Prints the query of a view as PostgreSQL 15 does, with the current names of its tables and columns.
+"""Prints the query of a view as PostgreSQL 18 does, with the current names of its tables and columns.
 
     written        SELECT name, count(*) FROM city WHERE capital GROUP BY 1
     printed         SELECT city.name,
@@ -44,6 +44,8 @@ lazy from mynode.sql.planning import definitions
 _INDENT: Final = 8
 _ITEM_INDENT: Final = 4
 _UNNAMED: Final = "?column?"
+_GROUPS: Final = "*GROUP*"
+"""PostgreSQL counts the groups of a query among its sources."""
 
 
 def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> str:
@@ -51,7 +53,7 @@ def view_definition(view: View, catalog: Catalog, *, pretty: bool = False) -> st
     if (meaning := _meaning(view, catalog)) is None:
         return f" {written_text(view.query)};"
     printer = QueryPrinter(*meaning, pretty=pretty)
-    return f"{laid_out(printer.whole(meaning[0], [column.name for column in view.columns], is_visible=True))};"
+    return f"{laid_out(printer.view(meaning[0], [column.name for column in view.columns]))};"
 
 
 def _meaning(view: View, catalog: Catalog) -> tuple[ast.Query, Notes] | None:
@@ -86,6 +88,9 @@ class QueryPrinter(ExpressionPrinter):
         _columns: the printed names of each column's table and of the column itself. A column that a join has computed
             from two others has no table.
         _ambiguous: those of the latter whose names other columns have, too.
+        _simple: the query whose own columns need no table name, if any.
+        _outputs: the names of its results.
+        _is_in_simple: whether that is being printed, and none of its sub-queries.
     """
 
     def __init__(self, tree: object, notes: Notes, *, pretty: bool) -> None:
@@ -106,14 +111,23 @@ class QueryPrinter(ExpressionPrinter):
         self._columns: dict[PlanColumn, tuple[str, str]] = {
             column: ("", name) for column, name in self._computed.items()
         }
-        self._bare: set[PlanColumn] = set()
+        self._simple: ast.Query | None = None
+        self._is_in_simple = False
+        self._outputs: Sequence[str] = ()
+
+    def view(self, query: ast.Query, names: Sequence[str]) -> str:
+        """The query of a view with these columns."""
+        sources = query.body.sources if isinstance(query.body, ast.Select) else ()
+        self._simple = query if len(sources) == 1 and not isinstance(sources[0], ast.JoinedTables) else None
+        self._outputs = names
+        return self.whole(query, names, is_visible=True)
 
     def condition(self, query: ast.Query) -> str:
         """The query's WHERE. Outside of sub-queries, columns have no table names."""
         if not isinstance(query.body, ast.Select) or query.body.where is None:
             return "true"
         self._name_sources(query.body.sources)
-        self._bare = set(self._columns)
+        self._is_in_simple = True
         return self.piece(query.body.where).text
 
     def column(self, node: ast.ColumnReference | ast.WholeRow | ast.Field) -> str:
@@ -135,7 +149,7 @@ class QueryPrinter(ExpressionPrinter):
         names = self._columns[value.column]
         if not names[0] and value.column in self._ambiguous:
             return self._merged_text(value.column)
-        is_bare = not names[0] or (isinstance(value, ColumnValue) and value.column in self._bare)
+        is_bare = not names[0] or self._is_in_simple
         return ".".join(map(quote_identifier, names[is_bare:]))
 
     def _merged_text(self, column: PlanColumn) -> str:
@@ -165,9 +179,11 @@ class QueryPrinter(ExpressionPrinter):
         if not isinstance(query, ast.Query):
             query = ast.Query(query, (), None, None, (), query.position)
         indent, in_sight, body = self.indent, self._in_sight, query.body
+        was_in_simple, self._is_in_simple = self._is_in_simple, query is self._simple
         if isinstance(body, ast.Select):
             self._name_sources(body.sources)
             self._note_ambiguous(body.sources)
+            self._in_sight |= {_GROUPS} if body.group_by else set()
         text = self._with(query.common_tables)
         if isinstance(body, ast.SetOperation):
             text += self._set_operation(body, names or self._names_of(body), is_visible=is_visible)
@@ -186,7 +202,7 @@ class QueryPrinter(ExpressionPrinter):
             text += self._clause(f" FOR {locking.mode}")
             text += f" OF {_names(each.name for each in locking.tables)}" * bool(locking.tables)
             text += f" {locking.wait.value}".rstrip()
-        self.indent, self._in_sight = indent, in_sight
+        self.indent, self._in_sight, self._is_in_simple = indent, in_sight, was_in_simple
         return text
 
     def _note_ambiguous(self, sources: Iterable[ast.TableReference]) -> None:
@@ -325,6 +341,22 @@ class QueryPrinter(ExpressionPrinter):
 
     def _key(self, node: ast.Expression, body: ast.QueryBody, *, by_position: bool = False) -> str:
         """An item of ORDER BY, GROUP BY or DISTINCT ON, which can be the position or the name of a selected column."""
+        text = self._key_text(node, body, by_position=by_position)
+        if self._is_in_simple and isinstance(body, ast.Select) and self._means_other_output(text, body):
+            self._is_in_simple = False
+            text = self._key_text(node, body, by_position=by_position)
+            self._is_in_simple = True
+        return text
+
+    def _means_other_output(self, text: str, select: ast.Select) -> bool:
+        """Whether a key with this text would be read as a selected column that has another value."""
+        outputs = [each for item in select.items for each in self._columns_of(item)]
+        return any(
+            text == quote_identifier(given or own) and text != self._value_text(value, item, own)
+            for (own, value, item), given in zip(outputs, chain(self._outputs, repeat(None)), strict=False)
+        )
+
+    def _key_text(self, node: ast.Expression, body: ast.QueryBody, *, by_position: bool) -> str:
         names, ordinal = self._names_of(body), None
         if isinstance(node, ast.IntegerLiteral):
             ordinal = node.value - 1
