@@ -245,6 +245,8 @@ class _Simulation:
             await cluster.leader()
             nemesis = Nemesis(cluster, self._random, nursery, self._say, self._pauses)
             with trio.fail_after((4 + steps) * HEAL_TIMEOUT_S):
+                if self._seed % 3 == 2:
+                    await nemesis.add_node(as_replica=True)
                 await self._work(cluster, nemesis, steps)
             with trio.move_on_after(HEAL_TIMEOUT_S) as limit:
                 await self._verify(cluster, nemesis)
@@ -302,8 +304,10 @@ class _Simulation:
         await nemesis.heal()
         self._say("all faults are repaired")
         leader = await cluster.leader()
-        voters = sorted(cluster.nodes.keys() & cluster.nodes[leader].raft.membership.voters.keys())
-        for node_id in voters:
+        membership = cluster.nodes[leader].raft.membership
+        serving = sorted(cluster.nodes.keys() & {*membership.voters, *membership.replicas})
+        for node_id in serving:
+            await _until_admitted(cluster, node_id)
             client = SqlClient(cluster.nodes[node_id], session_id=self._random.randbytes(16))
             await self._registers.read_all(_reader(client))
         async with open_client(cluster.transports(), random=Random(self._random.random())) as other:
@@ -312,7 +316,7 @@ class _Simulation:
         tallies = await _read(client, "SELECT id, n FROM tally")
         self._contradictions = self._ledger.judge(_numbers(rows), _numbers(tallies))
         while True:
-            views = {node_id: cluster.nodes[node_id].newest_view.at_least(0) for node_id in voters}
+            views = {node_id: cluster.nodes[node_id].newest_view.at_least(0) for node_id in serving}
             known = {node_id: view for node_id, view in views.items() if view is not None}
             if len({view.version for view in known.values()}) == 1 and not any(map(_has_staged_writes, known.values())):
                 break
@@ -340,6 +344,12 @@ class _Simulation:
         if anomalies := self._clients.judge():
             raise SimulationFailed("\n\n".join(["this history is not correct", *map(str, anomalies[:3])]))
         self._tell("PASSED: all histories are linearizable, and all nodes hold the same data")
+
+
+async def _until_admitted(cluster: InProcessCluster, node_id: NodeId) -> None:
+    """Nobody waits for a replica, so it may not know yet that it is one."""
+    known, address = cluster.nodes[node_id].raft.known_members, cluster.address(node_id)
+    await known.wait_value(lambda members: address in (*members.addresses, *members.replicas))
 
 
 def _state(view: ReadView) -> tuple[Version, str]:

@@ -13,7 +13,7 @@ from trio_util import AsyncValue
 
 from mynode.base.errors import MyNodeError, NotYetError
 from mynode.base.ids import NodeId
-from mynode.raft.membership import ChangeKind, MembershipChange
+from mynode.raft.membership import ChangeKind, Membership, MembershipChange
 from mynode.storage.pages.format import FILE_NAME
 from mynode.verification.simulation.in_process import InProcessCluster
 from mynode.verification.workloads.pauses import Pauses
@@ -30,7 +30,7 @@ class Nemesis:
     | disks           | a sync fails; power is lost in the middle of a write; the disk is full               |
     | links           | between two groups, in one direction only, from a node to its clients                |
     | locks           | a node is cut off or paused while its stalled client holds a lock, which expires     |
-    | by the operator | leadership is transferred, nodes join and are removed                                |
+    | by the operator | leadership is transferred, voters and replicas join and are removed                  |
     | everything      | all machines lose power at the same moment                                           |
 
     Invariants: except for the last row, only a minority of the voters is down at any time, so the cluster can always
@@ -89,19 +89,26 @@ class Nemesis:
             clock.set_rate(1.0)
         await self._all_up.wait_value(True)
 
-    def _voters(self) -> list[NodeId]:
-        """The running voters, by the newest membership that any node knows."""
+    def _membership(self) -> Membership:
+        """The newest that any node knows."""
         memberships = [node.raft.membership for node in self._cluster.nodes.values()]
-        newest = max(memberships, key=lambda each: (len(each.removed), len(each.members), len(each.voters)))
-        return sorted(newest.voters.keys() & self._cluster.nodes.keys())
+        return max(memberships, key=lambda each: (len(each.removed), len(each.members), len(each.voters)))
+
+    def _voters(self) -> list[NodeId]:
+        """The running voters."""
+        return sorted(self._membership().voters.keys() & self._cluster.nodes.keys())
+
+    def _replicas(self) -> list[NodeId]:
+        """The replicas that are not down."""
+        return sorted((self._membership().replicas.keys() & self._cluster.nodes.keys()) - self._down)
 
     def _victim(self) -> NodeId | None:
-        """Choose a voter that may go down now, and count it as down; None if a majority would not remain."""
+        """Choose a node that may go down now, and count it as down; None if a majority would not remain."""
         voters = [each for each in self._voters() if each not in self._down]
         if not voters or 2 * (len(self._down) + 1) >= len(voters) + len(self._down):
             return None
         leaders = [each for each in voters if self._cluster.nodes[each].raft.leads]
-        victim = self._random.choice([*voters, *leaders, *leaders])
+        victim = self._random.choice([*voters, *leaders, *leaders, *self._replicas()])
         self._down.add(victim)
         self._all_up.value = False
         return victim
@@ -320,18 +327,22 @@ class Nemesis:
         await self._cluster.nodes[leader].transfer_leadership(to)
 
     async def _add(self) -> None:
-        if len(self._voters()) + len(self._down) >= 7:
-            return
+        if len(self._membership().members) < 7:
+            await self.add_node(as_replica=self._random.random() < 0.25)
+
+    async def add_node(self, *, as_replica: bool) -> None:
+        """Start a new node, and make it a replica or a voter."""
         node_id, self._next_id = self._next_id, self._next_id + 1
-        self._say(f"node {node_id} joins")
+        self._say(f"node {node_id} joins{' as a replica' * as_replica}")
         await self._cluster.join(node_id)
-        await self._change(ChangeKind.ADD_LEARNER, node_id)
-        await self._change(ChangeKind.PROMOTE, node_id)
+        for kind in (ChangeKind.ADD_REPLICA,) if as_replica else (ChangeKind.ADD_LEARNER, ChangeKind.PROMOTE):
+            await self._change(kind, node_id)
 
     async def _remove(self) -> None:
         voters = self._voters()
-        if len(voters) > 3 and not self._down:
-            node_id = self._random.choice(voters)
+        dispensable = [*(voters if len(voters) > 3 else ()), *self._replicas()]
+        if dispensable and not self._down:
+            node_id = self._random.choice(dispensable)
             self._say(f"node {node_id} is removed")
             await self._change(ChangeKind.REMOVE, node_id)
 
