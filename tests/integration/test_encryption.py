@@ -112,6 +112,7 @@ async def test_psql_verifies_the_node_and_cannot_do_without_tls(node: Node) -> N
         return (done.stdout + done.stderr).decode()
 
     assert await psql("sslmode=verify-full") == "it works\n"
+    assert await psql("sslmode=verify-full&sslnegotiation=direct&max_protocol_version=3.2") == "it works\n"
     assert "this node accepts only encrypted connections" in await psql("sslmode=disable")
     assert "does not match host name" in await psql("sslmode=verify-full&host=ip6-localhost&hostaddr=127.0.0.1")
 

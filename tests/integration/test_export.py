@@ -89,8 +89,8 @@ SELECT setval('far.city_id_seq', 1, true);
 SELECT setval('far.down', -1, false);
 SELECT setval('public.city_id_seq', 2, true);
 ALTER TABLE public."A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city) REFERENCES public.city(id) ON DELETE CASCADE;
-CREATE VIEW public.z_view AS SELECT city.id,
-    city.name
+CREATE VIEW public.z_view AS SELECT id,
+    name
    FROM public.city
   WHERE (city.id > 1);
 CREATE VIEW public.a_view AS SELECT z_view.name

@@ -340,7 +340,7 @@ def _decode_user_type(fields: _Fields) -> UserType:
     return found
 
 
-_DATABASE_OPTIONS: Final = ("connection_limit", "allows_connections", "is_template")
+_DATABASE_OPTIONS: Final = ("connection_limit", "allows_connections", "is_template", "comment")
 
 
 def encode_database(database: Database) -> bytes:

@@ -152,10 +152,13 @@ class Role:
     defaults: tuple[OldDefaultGrants, ...] = ()
     bypasses_policies: bool = False
     connection_limit: int = -1
+    comment: str | None = None
 
 
 READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA = 3_374, 3_375, 4_200, 6_181, 6_182
 """The ids of PostgreSQL's predefined roles."""
+DATABASE_OWNER: Final = 6_171
+"""The role whose only member is the owner of the current database; see `privileges.reached_here`."""
 ALWAYS: Final = (
     Role(SUPERUSER_ID, SUPERUSER, can_login=True, is_superuser=True, creates_roles=True, creates_databases=True),
     Role(11, OPERATOR),
@@ -163,6 +166,7 @@ ALWAYS: Final = (
     Role(READ_ALL_SETTINGS, "pg_read_all_settings"),
     Role(READ_ALL_STATS, "pg_read_all_stats"),
     Role(SIGNAL_BACKEND, "pg_signal_backend"),
+    Role(DATABASE_OWNER, "pg_database_owner"),
     Role(READ_ALL_DATA, "pg_read_all_data"),
     Role(WRITE_ALL_DATA, "pg_write_all_data"),
     # What these allow does not exist in MyNode, or needs no privilege. Dumps and installers grant them all the same.

@@ -778,6 +778,7 @@ class Database(Frozen):
     allows_connections: bool = True
     is_template: bool = False
     locale: Locale = Locale()
+    comment: str | None = None
 
 
 FIRST_SCHEMA = Schema(NO_ID, PUBLIC, grants=(Grant(EVERYBODY, USAGE),))

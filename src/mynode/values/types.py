@@ -353,6 +353,8 @@ REGTYPE: Final = SqlType("regtype", 2206, 2211, 4)
 REGPROC: Final = SqlType("regproc", 24, 1008, 4)
 REGPROCEDURE: Final = SqlType("regprocedure", 2202, 2207, 4)
 REGOPER: Final = SqlType("regoper", 2203, 2208, 4)
+REGOPERATOR: Final = SqlType("regoperator", 2204, 2209, 4)
+REGCOLLATION: Final = SqlType("regcollation", 4191, 4192, 4)
 REGROLE: Final = SqlType("regrole", 4096, 4097, 4)
 REGNAMESPACE: Final = SqlType("regnamespace", 4089, 4090, 4)
 TSVECTOR: Final = SqlType("tsvector", 3614, 3643)
@@ -395,7 +397,17 @@ TEXTS: Final = (TEXT, BPCHAR, *SAME_AS_TEXT)
 """All types whose values are texts."""
 LOOSE_TEXTS: Final = {"text?": TEXT, "varchar?": VARCHAR}
 """Names for the type of a parameter that has it only if the statement is valid so. Drivers send many types as texts."""
-REGISTERED: Final = (REGCLASS, REGTYPE, REGPROC, REGPROCEDURE, REGOPER, REGROLE, REGNAMESPACE)
+REGISTERED: Final = (
+    REGCLASS,
+    REGTYPE,
+    REGPROC,
+    REGPROCEDURE,
+    REGOPER,
+    REGOPERATOR,
+    REGROLE,
+    REGNAMESPACE,
+    REGCOLLATION,
+)
 """The types whose values are numbers of objects in the catalog, shown as names (`ObjectId`)."""
 VECTORS: Final = (INT2VECTOR, OIDVECTOR)
 """Arrays in the catalog whose first element has the subscript 0 (`arrays.Vector`). No column has them."""

@@ -97,3 +97,29 @@ explain (generic_plan, analyze) select 1;
 explain (serialize) select 1;
 --> ERROR 22023
 analyze only t;
+
+select '===(int,text)'::regoperator, '==='::regoper, '-(none,int)'::regoperator, to_regoper('+'), to_regoperator('+(text,text)'), '"C"'::regcollation, to_regcollation('nope');
+--> [===(integer,text)|===|-(NONE,integer)|NULL|NULL|"C"|NULL]
+select '+'::regoper;
+--> ERROR 42725
+select '+'::regoperator;
+--> ERROR 22P02
+
+-- Comments on what all databases share, and the role of the database's owner.
+create role keeper;
+comment on role keeper is 'keeps';
+do $$begin execute format('comment on database %I is ''this one''', current_database()); end$$;
+select shobj_description('keeper'::regrole, 'pg_authid'), shobj_description('keeper'::regrole, 'pg_database'), shobj_description(oid, 'pg_database') from pg_database where datname = current_database();
+--> [keeps|NULL|this one]
+grant select on t to pg_database_owner;
+select has_table_privilege('keeper', 't', 'select');
+--> [f]
+set role keeper;
+do $$begin execute format('comment on database %I is null', current_database()); end$$;
+--> ERROR 42501
+comment on role keeper is null;
+--> ERROR 42501
+reset role;
+do $$begin execute format('alter database %I owner to keeper', current_database()); end$$;
+select has_table_privilege('keeper', 't', 'select'), pg_has_role('keeper', 'pg_database_owner', 'member');
+--> [t|t]

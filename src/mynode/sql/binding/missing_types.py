@@ -31,6 +31,4 @@ MISSING_TYPES: Final = {
     "line": MissingType(628, 629, 24, "G", _SHAPE),
     "circle": MissingType(718, 719, 24, "G", _SHAPE),
     "money": MissingType(790, 791, 8, "N", "Use NUMERIC."),
-    "regoperator": MissingType(2204, 2209, 4, "N", "Use OID."),
-    "regcollation": MissingType(4191, 4192, 4, "N", "Use OID."),
 }

@@ -23,6 +23,7 @@ from mynode.relation.names import INTERNAL, is_own_temporary
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
     CONNECT,
+    DATABASE_OWNER,
     DEFINER,
     DELETE,
     EXECUTE,
@@ -232,7 +233,7 @@ def is_restricted(catalog: Catalog, role: Role, table: Table) -> bool:
     """Whether the table's policies decide which rows the role can use."""
     if not table.has_row_security or role.is_superuser or role.bypasses_policies:
         return False
-    return table.forces_row_security or table.owner not in _reached(catalog, role)
+    return table.forces_row_security or table.owner not in reached_here(catalog, role)
 
 
 def current_role(catalog: Catalog, who: Identity | None = None) -> Role:
@@ -293,7 +294,7 @@ def is_member(catalog: Catalog, role: Role, of: Role, *, by_set_role: bool = Fal
     """Whether `role` has all the privileges of `of`. For `by_set_role`, see `reached`."""
     if (present := catalog.present) and not is_member(present, role_today(role, present), of, by_set_role=by_set_role):
         return False
-    return role.is_superuser or of.id in _reached(catalog, role, by_set_role=by_set_role)
+    return role.is_superuser or of.id in reached_here(catalog, role, by_set_role=by_set_role)
 
 
 def rights_among(catalog: Catalog) -> HasRights:
@@ -301,7 +302,7 @@ def rights_among(catalog: Catalog) -> HasRights:
 
     def has_rights(member: int, of: int) -> bool:
         role = role_with(catalog.roles, member)
-        return role is not None and (role.is_superuser or of in _reached(catalog, role))
+        return role is not None and (role.is_superuser or of in reached_here(catalog, role))
 
     return has_rights
 
@@ -327,7 +328,7 @@ def check_may_set(catalog: Catalog, name: str) -> None:
 
 def may_become_superuser(catalog: Catalog, user: str) -> bool:
     """Whether this user is a superuser, or can SET ROLE to one."""
-    ids = _reached(catalog, catalog.roles[user], by_set_role=True) if user in catalog.roles else frozenset()
+    ids = reached_here(catalog, catalog.roles[user], by_set_role=True) if user in catalog.roles else frozenset()
     return any(role.is_superuser and role.id in ids for role in catalog.roles.values())
 
 
@@ -356,7 +357,7 @@ def has_privilege(
     if isinstance(on, Schema) and privilege != OWNERSHIP and not may_pass_on and is_own_temporary(on.name):
         return privilege == USAGE or has_privilege(catalog, role, catalog.here, TEMPORARY)
     if isinstance(on, UserType):
-        return role.is_superuser or on.owner in _reached(catalog, role)
+        return role.is_superuser or on.owner in reached_here(catalog, role)
     if isinstance(on, Table) and on.schema == INTERNAL:
         return role.is_superuser
     if is_granted(catalog, role, on, privilege, may_pass_on=may_pass_on, column=column):
@@ -367,7 +368,7 @@ def has_privilege(
         table, slot = catalog.tables[on.belongs_to[0]], ANY_COLUMN if privilege == USAGE else on.belongs_to[1]
         if is_granted(catalog, role, table, _THROUGH_TABLE[privilege], column=slot):
             return True
-    return not _reached(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
+    return not reached_here(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
 
 
 def is_granted(
@@ -376,7 +377,7 @@ def is_granted(
     """`has_privilege`, by nothing but the object's owner and its list."""
     if role.is_superuser:
         return True
-    ids = _reached(catalog, role)
+    ids = reached_here(catalog, role)
     return (
         on.owner in ids
         if privilege == OWNERSHIP
@@ -409,10 +410,11 @@ def kind_of(on: Object | UserType) -> str:
     return on.kind if isinstance(on, (Routine, Table)) else KINDS[type(on)]
 
 
-def _reached(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:
-    """`roles.reached`, cached for each role."""
+def reached_here(catalog: Catalog, role: Role, *, by_set_role: bool = False) -> frozenset[int]:
+    """`roles.reached`, and `pg_database_owner` for the owner of this database. It is cached for each role."""
     key = ("reached", role.id, by_set_role)
     found: frozenset[int] | None = catalog.derived.get(key)
     if found is None:
-        found = catalog.derived[key] = reached(catalog.roles, role, by_set_role=by_set_role)
+        found = reached(catalog.roles, role, by_set_role=by_set_role)
+        found = catalog.derived[key] = found | {DATABASE_OWNER} if catalog.here.owner in found else found
     return found

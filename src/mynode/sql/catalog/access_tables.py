@@ -31,6 +31,7 @@ from mynode.sql.catalog.filling import Filling
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, FIRST_ID, CatalogObjects
 from mynode.values.types import Row, Value
 
+_ROLES_OID, _DATABASES_OID = 1_260, 1_262
 _HIDDEN: Final = "********"
 
 
@@ -111,6 +112,13 @@ def _stored_defaults(objects: CatalogObjects) -> Iterator[Row]:
 def _system_defaults(objects: CatalogObjects) -> Iterator[Row]:
     for number, (name, text) in enumerate(objects.catalog.defaults.get(SYSTEM, {}).items(), 1):
         yield number, name, text, True
+
+
+def _shared_comments(objects: CatalogObjects) -> Iterator[Row]:
+    yield from ((role.id, _ROLES_OID, role.comment) for role in _roles(objects) if role.comment is not None)
+    for database in objects.catalog.databases.values():
+        if database.comment is not None:
+            yield FIRST_DATABASE_OID + database.id, _DATABASES_OID, database.comment
 
 
 def _groups(objects: CatalogObjects) -> Iterator[Row]:
@@ -256,6 +264,7 @@ ACCESS_TABLES: Final[Mapping[str, Filling]] = {
     ),
     "pg_catalog.pg_db_role_setting": Filling("setdatabase setrole setconfig", _stored_defaults),
     "pg_catalog.pg_file_settings": Filling("seqno name setting applied", _system_defaults),
+    "pg_catalog.pg_shdescription": Filling("objoid classoid description", _shared_comments),
     "pg_catalog.pg_group": Filling("groname grosysid grolist", _groups),
     "pg_catalog.pg_auth_members": Filling("oid roleid member grantor admin_option inherit_option set_option", _members),
     "pg_catalog.pg_default_acl": Filling("oid defaclrole defaclnamespace defaclobjtype defaclacl", _defaults),

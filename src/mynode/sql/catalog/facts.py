@@ -3,10 +3,12 @@
 from __future__ import annotations
 
 from itertools import filterfalse, islice
+from operator import itemgetter
 from typing import Any, Final
 
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
     InsufficientPrivilegeError,
     InvalidParameterValueError,
     UndefinedColumnError,
@@ -43,7 +45,10 @@ from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import IDENTIFIER, tokenize
 from mynode.values.types import (
     REGCLASS,
+    REGCOLLATION,
     REGNAMESPACE,
+    REGOPER,
+    REGOPERATOR,
     REGPROC,
     REGPROCEDURE,
     REGROLE,
@@ -65,6 +70,10 @@ _LONGEST_NAME: Final = 1_000
 """In characters, with the quotes and the name of the schema."""
 _FUNCTIONS: Final = ("pg_catalog.pg_proc", 1)
 _TYPES: Final = ("pg_catalog.pg_type", 1)
+_OPERATORS: Final = ("pg_catalog.pg_operator", 1)
+_COLLATIONS: Final = ("pg_catalog.pg_collation", 1)
+_IN_SCHEMAS: Final = {REGTYPE: _TYPES, REGOPER: _OPERATORS, REGCOLLATION: _COLLATIONS}
+_operands: Final = itemgetter("oprleft", "oprright")
 _NAMED: Final = {REGNAMESPACE: ("pg_catalog.pg_namespace", 1), REGROLE: ("pg_catalog.pg_authid", 1)}
 """The system tables for objects that are not relations, and the ordinal of their names."""
 
@@ -93,7 +102,14 @@ class CatalogFacts:
         if kind in _NAMED:
             found = system_rows_with(*_NAMED[kind], name, self._objects)
             return int(str(found[0][0])) if found else None
-        return next(iter(self._in_schemas(_TYPES if kind is REGTYPE else _FUNCTIONS, schema, name)), None)
+        found_oids = self._in_schemas(_IN_SCHEMAS.get(kind, _FUNCTIONS), schema, name)
+        if kind is REGOPER and len(found_oids) > 1:
+            raise AmbiguousFunctionError(f"more than one operator named {name}")
+        return next(iter(found_oids), None)
+
+    def operator_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
+        candidates = self._in_schemas(_OPERATORS, schema, name)
+        return next((oid for oid in candidates if _operands(self._row(_OPERATORS[0], oid)) == types), None)
 
     def array_oid(self, oid: int) -> int | None:
         return self._row(_TYPES[0], oid).get("typarray") or None
@@ -109,7 +125,7 @@ class CatalogFacts:
         return self._objects.catalog.database_name
 
     def _in_schemas(self, table: tuple[str, int], schema: str | None, name: str) -> list[int]:
-        """The oids of the types or functions with this name in the schema, or in the order of the search path."""
+        """The oids of the objects with this name in the schema, or in the order of the search path."""
         path = full_path() if schema is None else (real_schema(schema),)
         if table is _FUNCTIONS and schema is None:
             path = tuple(filterfalse(is_temporary, path))
@@ -159,9 +175,25 @@ class CatalogFacts:
             is_found = self.function_oid(None, row["proname"], tuple(row["proargtypes"])) == oid
             prefix = "" if is_found else f"{self.name_of(REGNAMESPACE, row['pronamespace'])}."
             return f"{prefix}{quoted(row['proname'])}({self._parameter_types(row, ',')})"
+        if kind in (REGOPER, REGOPERATOR):
+            return self._operator_name(oid, with_operands=kind is REGOPERATOR)
+        if kind is REGCOLLATION:
+            row = self._row(_COLLATIONS[0], oid)
+            is_found = not row or self.find(kind, None, row["collname"]) == oid
+            prefix = "" if is_found else f"{self.name_of(REGNAMESPACE, row['collnamespace'])}."
+            return prefix + quoted(row["collname"]) if row else None
         table, ordinal = _NAMED.get(kind, _FUNCTIONS)
         found = system_rows_with(table, 0, oid, self._objects)
         return quoted(str(found[0][ordinal])) if found else None
+
+    def _operator_name(self, oid: int, *, with_operands: bool) -> str | None:
+        if not (row := self._row(_OPERATORS[0], oid)):
+            return None
+        name, types = row["oprname"], _operands(row)
+        found = [self.operator_oid(None, name, types)] if with_operands else self._in_schemas(_OPERATORS, None, name)
+        prefix = "" if found == [oid] else f"{self.name_of(REGNAMESPACE, row['oprnamespace'])}."
+        operands = ",".join(self.format_type(each, None) if each else "NONE" for each in types)
+        return f"{prefix}{name}({operands})" if with_operands else f"{prefix}{name}"
 
     def about_routine(self, what: str, oid: int, *, pretty: bool = False) -> str | None:
         objects = self._objects

@@ -79,6 +79,7 @@ regdictionary 3769 v i p regdictionaryin 3771 regdictionaryout 3772 regdictionar
 jsonb 3802 r i x jsonb_in 3806 jsonb_out 3804 jsonb_recv 3805 jsonb_send 3803
 jsonpath 4072 r i x jsonpath_in 4001 jsonpath_out 4003 jsonpath_recv 4002 jsonpath_send 4004
 regnamespace 4089 v i p regnamespacein 4084 regnamespaceout 4085 regnamespacerecv 4087 regnamespacesend 4088
+regcollation 4191 v i p regcollationin 4193 regcollationout 4194 regcollationrecv 4196 regcollationsend 4197
 regrole 4096 v i p regrolein 4098 regroleout 4092 regrolerecv 4094 regrolesend 4095
 macaddr8 774 r i p macaddr8_in 4110 macaddr8_out 4111 macaddr8_recv 3446 macaddr8_send 3447
 txid_snapshot 2970 r d x txid_snapshot_in 2939 txid_snapshot_out 2940 txid_snapshot_recv 2941 txid_snapshot_send 2942

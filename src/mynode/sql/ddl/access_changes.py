@@ -96,8 +96,14 @@ class _AccessChange:
         self._names = TableNames(self._catalog)
         self._me = current_role(self._catalog)
 
-    def run(self, statement: ast.Grant | ast.DefaultPrivileges | ast.ChangeOwner | ast.ChangeOwned) -> Completion:
+    def run(self, statement: ast.AccessChange) -> Completion:
         match statement:
+            case ast.CommentOnDatabase(name, text):
+                database = database_named(self._catalog, name.name, name.position)
+                if not has_privilege(self._catalog, self._me, database, OWNERSHIP):
+                    raise denied(database, OWNERSHIP)
+                self._put(replace(database, comment=text))
+                return Completion("COMMENT", -1)
             case ast.Grant():
                 return Completion("REVOKE" if statement.revokes else "GRANT", -1, notices=self._grant(statement))
             case ast.DefaultPrivileges():

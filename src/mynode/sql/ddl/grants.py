@@ -17,8 +17,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.acl import SYSTEM_COLUMNS, Acl, Grants, Owned
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import EVERYBODY, OF_COLUMNS, OWNERSHIP, PRIVILEGES, Grant, reached
-from mynode.sql.binding.privileges import current_role, is_granted, rights_among, role_named
+from mynode.relation.roles import EVERYBODY, OF_COLUMNS, OWNERSHIP, PRIVILEGES, Grant
+from mynode.sql.binding.privileges import current_role, is_granted, reached_here, rights_among, role_named
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
 
@@ -51,7 +51,7 @@ class Granting:
         """
         acl, whole = Acl(on.grants, on.owner, own), self.letters(kind, own)
         is_owner = is_granted(self._catalog, self._me, on, OWNERSHIP)
-        mine = [on.owner] if is_owner else [self._me.id, *sorted(reached(self._catalog.roles, self._me))]
+        mine = [on.owner] if is_owner else [self._me.id, *sorted(reached_here(self._catalog, self._me))]
 
         def change(wanted: str, column: int | None, subject: str | None) -> None:
             grantor, allowed = acl.best_grantor(mine, wanted, column)

@@ -19,6 +19,7 @@ from mynode.base.security.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
+    FeatureNotSupportedError,
     InsufficientPrivilegeError,
     InvalidGrantError,
     InvalidParameterValueError,
@@ -31,6 +32,7 @@ from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_i
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
 from mynode.relation.roles import (
     ALWAYS,
+    DATABASE_OWNER,
     EVERYBODY,
     FOR_SUPERUSERS,
     OWNERSHIP,
@@ -78,6 +80,8 @@ def change_role(context: ExecutionContext, statement: ast.RoleChange) -> Complet
             return change.drop(statement)
         case ast.GrantRole():
             return change.grant(statement)
+        case ast.CommentOnRole():
+            return change.comment(statement)
 
 
 class _RoleChange:
@@ -132,6 +136,14 @@ class _RoleChange:
         drop_role(self._transaction, role.name)
         self._put(replace(role, name=statement.new_name.name))
         return Completion("ALTER ROLE", -1)
+
+    def comment(self, statement: ast.CommentOnRole) -> Completion:
+        role = self._named(statement.name)
+        if role.name.startswith("pg_"):
+            raise ReservedNameError(f'role name "{role.name}" is reserved', position=statement.position)
+        self._check_administers(role, f'permission denied to comment on role "{role.name}"')
+        self._put(replace(role, comment=statement.text))
+        return Completion("COMMENT", -1)
 
     def alter_defaults(self, statement: ast.AlterDefaults) -> Completion:
         role = None if statement.role is None else self._named(statement.role)
@@ -247,6 +259,8 @@ class _RoleChange:
             self._check_grants(above)
         member_of = {each.role: each.is_admin for each in self.roles[member.name].member_of}
         for role in above:
+            if DATABASE_OWNER in (role.id, member.id):
+                raise FeatureNotSupportedError('role "pg_database_owner" cannot have explicit members, or be one')
             if member.id in reached(self.roles, role, by_set_role=True):
                 raise InvalidGrantError(f'role "{role.name}" is a member of role "{member.name}"')
             member_of[role.id] = member_of.get(role.id, False) or is_admin

@@ -257,6 +257,12 @@ def _comment(context: CatalogContext, oid: int, catalog: str | None = None) -> s
     return context.facts().comment(oid, catalog, 0)
 
 
+def _shared_comment(context: CatalogContext, oid: int, catalog: str) -> Value:
+    facts = context.facts()
+    rows = facts.system_rows("pg_shdescription", "classoid description", oid)
+    return next((text for class_oid, text in rows if class_oid == facts.relation_oid(f"pg_catalog.{catalog}")), None)
+
+
 def _column_comment(context: CatalogContext, oid: int, column: int) -> str | None:
     return context.facts().comment(oid, "pg_class", column)
 
@@ -402,7 +408,7 @@ CATALOG: Final = (
     _asking("pg_get_serial_sequence", (TEXT, TEXT), TEXT, _sequence),
     *(_asking("obj_description", (OID, *more), TEXT, _comment) for more in ((), (TEXT,))),
     _asking("col_description", (OID, INTEGER), TEXT, _column_comment),
-    Function("shobj_description", (OID, TEXT), TEXT, _nothing, nullable=True),
+    _asking("shobj_description", (OID, TEXT), TEXT, _shared_comment),
     _asking("acldefault", (CHAR_BYTE, OID), TEXT_ARRAY, _default_access),
     _asking("pg_get_userbyid", (OID,), NAME, _role_name),
     *(Function("pg_get_ruledef", (OID, *more), TEXT, _nothing, nullable=True) for more in ((), (BOOLEAN,))),

@@ -10,9 +10,11 @@ from functools import cache, partial
 from typing import Final, Protocol
 
 from mynode.base.sql_errors import (
+    AmbiguousFunctionError,
     FeatureNotSupportedError,
     InvalidNameError,
     InvalidSchemaNameError,
+    InvalidTextRepresentationError,
     NumericOutOfRangeError,
     SqlError,
     UndefinedFunctionError,
@@ -26,6 +28,8 @@ from mynode.values.types import (
     REGCLASS,
     REGISTERED,
     REGNAMESPACE,
+    REGOPER,
+    REGOPERATOR,
     REGPROC,
     REGPROCEDURE,
     REGTYPE,
@@ -57,6 +61,9 @@ class ObjectNames(Protocol):
     def function_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
         """The oid of the function with this name, whose parameters have the types with these oids."""
 
+    def operator_oid(self, schema: str | None, name: str, types: tuple[int, ...]) -> int | None:
+        """The same for an operator. A prefix operator has the left type 0."""
+
     def database_name(self) -> str:
         """The name of the session's database."""
 
@@ -72,6 +79,8 @@ _MISSING: Final[dict[SqlType, tuple[type[SqlError], str]]] = {
     REGCLASS: (UndefinedTableError, 'relation "{}" does not exist'),
     REGTYPE: (UndefinedTypeError, 'type "{}" does not exist'),
     REGNAMESPACE: (InvalidSchemaNameError, 'schema "{}" does not exist'),
+    REGOPER: (UndefinedFunctionError, "operator does not exist: {}"),
+    REGOPERATOR: (UndefinedFunctionError, "operator does not exist: {}"),
     REGPROC: (UndefinedFunctionError, 'function "{}" does not exist'),
     REGPROCEDURE: (UndefinedFunctionError, 'function "{}" does not exist'),
 }
@@ -113,9 +122,15 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         return _find_type(context, text)
     if kind in (REGPROC, REGPROCEDURE) and (own := context.facts().routine_oid(text)) is not None:
         return named_object(context, kind, own)
-    if kind is REGPROCEDURE and (signature := _SIGNATURE.fullmatch(text)):
-        types = tuple(existing_object(REGTYPE, context, each).oid for each in _ARGUMENT.findall(signature[2].strip()))
-        oid = context.facts().function_oid(*_own_name(context, signature[1]), types)
+    if kind in (REGPROCEDURE, REGOPERATOR) and (signature := _SIGNATURE.fullmatch(text)):
+        types = tuple(
+            0 if kind is REGOPERATOR and each.strip().lower() == "none" else existing_object(REGTYPE, context, each).oid
+            for each in _ARGUMENT.findall(signature[2].strip())
+        )
+        find = context.facts().function_oid if kind is REGPROCEDURE else context.facts().operator_oid
+        oid = find(*_own_name(context, signature[1]), types)
+    elif kind is REGOPERATOR:
+        raise InvalidTextRepresentationError("expected a left parenthesis")
     else:
         oid = context.facts().find(kind, *_own_name(context, text))
     return None if oid is None else named_object(context, kind, int(oid))
@@ -187,7 +202,7 @@ def _finder(kind: SqlType) -> Implementation:
     def find(context: _Context, text: str) -> ObjectId | None:
         try:
             return find_object(context, kind, text)
-        except NumericOutOfRangeError:  # No object has such a number.
+        except NumericOutOfRangeError, AmbiguousFunctionError:  # No object has such a number, or several the name.
             return None
 
     return find

@@ -22,6 +22,7 @@ from mynode.values.types import (
     OID,
     REGCLASS,
     REGNAMESPACE,
+    REGOPERATOR,
     REGPROCEDURE,
     TEXT,
     TEXT_ARRAY,
@@ -116,10 +117,8 @@ def _named(context: ExecutionContext, catalog: int, oid: int, column: int = 0) -
             kind = _ROUTINES.get(row["prokind"], kind)
             return _Named(kind, schema, None, identity, f"function {facts.name_of(REGPROCEDURE, oid)}")
         case "pg_operator":
-            operands = row["oprleft"], row["oprright"]
-            written = ",".join(facts.format_type(each, None) if each else "NONE" for each in operands)
-            identity = f"{full}({_type_identities(context, *operands)})"
-            return _Named(kind, schema, None, identity, f"operator {shown}({written})")
+            identity = f"{full}({_type_identities(context, row['oprleft'], row['oprright'])})"
+            return _Named(kind, schema, None, identity, f"operator {facts.name_of(REGOPERATOR, oid)}")
         case "pg_cast":
             types = row["castsource"], row["casttarget"]
             identity = f"({' AS '.join(_type_identities(context, each) for each in types)})"

@@ -11,12 +11,12 @@ from mynode.base.sql_errors import (
     UndefinedColumnError,
 )
 from mynode.relation.catalog import Catalog
-from mynode.relation.roles import EVERYBODY, ROW_SECURITY, reached, role_with
+from mynode.relation.roles import EVERYBODY, ROW_SECURITY, role_with
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
 from mynode.sql.binding.bound_trees import MissingObjectError
 from mynode.sql.binding.names import TableNames, use_types
-from mynode.sql.binding.privileges import current_role, denied, is_restricted, role_today, table_today
+from mynode.sql.binding.privileges import current_role, denied, is_restricted, reached_here, role_today, table_today
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
 from mynode.sql.functions.function import Function
@@ -60,7 +60,7 @@ class _Policies:
             raise InsufficientPrivilegeError(
                 f'query would be affected by row-level security policy for table "{table.name}"'
             )
-        roles = {EVERYBODY, *reached(catalog.roles, role)}
+        roles = {EVERYBODY, *reached_here(catalog, role)}
         chosen = [
             (policy, condition)
             for policy in table.policies

@@ -150,6 +150,22 @@ class ChangeOwned(Located):
     cascade: bool = False
 
 
-RoleChange: TypeAlias = CreateRole | AlterRole | AlterDefaults | DropRole | GrantRole
-AccessChange: TypeAlias = RoleChange | Grant | DefaultPrivileges | ChangeOwner | ChangeOwned
+class CommentOnRole(Located):
+    """`COMMENT ON ROLE name IS text`."""
+
+    name: Identifier
+    text: str | None
+    position: int
+
+
+class CommentOnDatabase(Located):
+    """`COMMENT ON DATABASE name IS text`."""
+
+    name: Identifier
+    text: str | None
+    position: int
+
+
+RoleChange: TypeAlias = CreateRole | AlterRole | AlterDefaults | DropRole | GrantRole | CommentOnRole
+AccessChange: TypeAlias = RoleChange | Grant | DefaultPrivileges | ChangeOwner | ChangeOwned | CommentOnDatabase
 """Statements that change who may do what."""

@@ -8,7 +8,13 @@ from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_columns, parse_large_object, parse_table
-from mynode.sql.syntax.parser.refused import AboutExtensions, AboutMaterialized, AboutPolicies, AboutRoutines
+from mynode.sql.syntax.parser.refused import (
+    AboutExtensions,
+    AboutMaterialized,
+    AboutPolicies,
+    AboutRoutines,
+    WithoutEffect,
+)
 from mynode.sql.syntax.tokens import END, STRING
 
 _COMMENTED: Final = {kind.value: kind for kind in ast.Commented}
@@ -19,7 +25,7 @@ _OF_VACUUM: Final = _OF_ANALYZE | {
 }  # fmt: skip
 
 
-def parse_comment(cursor: Cursor) -> ast.CommentOn:
+def parse_comment(cursor: Cursor) -> ast.CommentOn | ast.CommentOnRole | ast.CommentOnDatabase:
     """`COMMENT ON {kind name | COLUMN table.column | CONSTRAINT name ON [DOMAIN] name} IS {'text' | NULL}`."""
     position = cursor.advance().position
     cursor.expect("ON")
@@ -32,8 +38,14 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
         raise AboutMaterialized
     if cursor.token.value == "policy":
         raise AboutPolicies
+    if cursor.token.value == "statistics":  # CREATE STATISTICS has no effect either.
+        raise WithoutEffect("COMMENT")
+    if cursor.token.value in ("role", "database"):
+        shared = ast.CommentOnRole if cursor.advance().value == "role" else ast.CommentOnDatabase
+        name = cursor.name("a name")
+        return shared(ast.Identifier(name.value, name.position), _parse_text(cursor), position)
     if kind is None:
-        raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is")
+        raise cursor.unsupported(f"COMMENT ON {cursor.token.text.upper()} is", "Leave the comment out.")
     cursor.advance()
     part = None
     if kind is ast.Commented.CONSTRAINT:
@@ -50,9 +62,12 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn:
         relation, part = parse_qualified_column(cursor)
     else:
         relation = parse_table(cursor)
+    return ast.CommentOn(kind, relation, part, _parse_text(cursor), position)
+
+
+def _parse_text(cursor: Cursor) -> str | None:
     cursor.expect("IS")
-    text = None if cursor.accept("NULL") else cursor.expect(STRING).value
-    return ast.CommentOn(kind, relation, part, text or None, position)
+    return None if cursor.accept("NULL") else cursor.expect(STRING).value or None
 
 
 def parse_qualified_column(cursor: Cursor) -> tuple[ast.TableName, ast.Identifier]:
