@@ -597,10 +597,6 @@ class InvalidJsonSubscriptError(JsonPathError):
     sqlstate = "22033"
 
 
-class InvalidJsonModifierError(JsonPathError):
-    sqlstate = "22023"
-
-
 class SeveralJsonItemsError(JsonPathError):
     sqlstate = "22034"
 

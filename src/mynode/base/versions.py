@@ -13,6 +13,7 @@
 |        |         | replication slots and the journal (`mvcc.journal`)                                           |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
+|        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.
@@ -20,9 +21,12 @@ that `mvcc.cluster_version` names.
 
 from __future__ import annotations
 
+from collections.abc import Callable, Collection
+from contextvars import ContextVar
 from typing import Final
 
 from mynode import __version__
+from mynode.base.ids import NodeId
 
 POSTGRESQL_VERSION: Final = "18.6"
 POSTGRESQL_VERSION_NUMBER: Final = 180_006
@@ -31,3 +35,15 @@ FORMAT: Final = 4
 PREVIOUS_FORMAT: Final = 3
 """That of the last release, from which a rolling upgrade works."""
 SERVER_VERSION: Final = f"{POSTGRESQL_VERSION} (MyNode {__version__})"
+
+type OlderMembers = Callable[[Collection[str]], Collection[NodeId]]
+"""Returns the members that may run an older release, or have other versions of these subjects (`values.rules`)."""
+
+
+def nobody(_subjects: Collection[str]) -> Collection[NodeId]:
+    """The `OlderMembers` outside a cluster."""
+    return ()
+
+
+OLDER_MEMBERS: Final[ContextVar[OlderMembers]] = ContextVar("older members", default=nobody)
+"""A session sets it for its statements."""

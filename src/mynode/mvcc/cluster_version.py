@@ -15,32 +15,19 @@ catalogs and plans are made anew when it changes.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection
-from contextvars import ContextVar
+from collections.abc import Collection
 from typing import Final, NamedTuple
 
 import msgpack
 
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import PrerequisiteStateError
-from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
+from mynode.base.versions import FORMAT, OLDER_MEMBERS, PREVIOUS_FORMAT
 from mynode.mvcc.keyspace import CATALOG, ROWS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 
 KEY: Final = CATALOG + b"v"
-
-type OlderMembers = Callable[[Collection[str]], Collection[NodeId]]
-"""Returns the members that may run an older release, or have other versions of these subjects (`values.rules`)."""
-
-
-def nobody(_subjects: Collection[str]) -> Collection[NodeId]:
-    """The `OlderMembers` outside a cluster."""
-    return ()
-
-
-OLDER_MEMBERS: Final[ContextVar[OlderMembers]] = ContextVar("older members", default=nobody)
-"""A session sets it for its statements."""
 
 
 class _Record(NamedTuple):

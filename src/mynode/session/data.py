@@ -42,7 +42,7 @@ from mynode.base.sql_errors import (
     NoActiveTransactionError,
     UndefinedSettingError,
 )
-from mynode.mvcc.cluster_version import OLDER_MEMBERS
+from mynode.base.versions import OLDER_MEMBERS
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import TEMPORARY, SearchPath, use_search_path, with_temporary

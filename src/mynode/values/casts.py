@@ -24,9 +24,9 @@
 | texts → any                                      | explicitly      | the text form is read                  |
 | CIDR → INET; INET → CIDR                         | implicitly; on assignment | the same; the network        |
 | MACADDR ↔ MACADDR8; XID8 → BIGINT                | implicitly      | with FF:FE in the middle; the same     |
-| BIT → INTEGER, BIGINT                            | explicitly      | two's complement                       |
+| BIT → INTEGER, BIGINT; integers ↔ BYTEA          | explicitly      | two's complement                       |
 | JSON ↔ JSONB                                     | on assignment   | the canonical text; the same           |
-| JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value        |
+| JSONB → BOOLEAN, numbers                         | explicitly      | a document that is such a value, or null |
 | enumerated types → texts; texts → enumerated types | on assignment; explicitly | the label |
 | range → multirange                               | explicitly      | the same values                        |
 | array → array                                    | as their elements are | element by element               |
@@ -37,7 +37,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator
-from datetime import date, datetime
+from datetime import date, datetime, time
 from decimal import Decimal
 from enum import IntEnum
 from functools import cache, lru_cache, partial
@@ -46,7 +46,12 @@ from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, NumericOutOfRangeError
+from mynode.base.sql_errors import (
+    DatetimeOverflowError,
+    FeatureNotSupportedError,
+    InvalidParameterValueError,
+    NumericOutOfRangeError,
+)
 from mynode.values.arrays import ZeroBased, change_elements
 from mynode.values.bit_strings import number_of
 from mynode.values.citext import Citext
@@ -61,7 +66,7 @@ from mynode.values.datetimes import (
 )
 from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet, narrowed_macaddr, widened_macaddr
-from mynode.values.intervals import interval_of
+from mynode.values.intervals import InfiniteInterval, Interval, interval_of
 from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
 from mynode.values.padding import with_spaces
@@ -84,6 +89,7 @@ from mynode.values.types import (
     BIT,
     BOOLEAN,
     BPCHAR,
+    BYTEA,
     CHAR_BYTE,
     CIDR,
     CITEXT,
@@ -231,6 +237,12 @@ def real_to_numeric(value: float) -> Decimal:
     return from_float(value, 6)
 
 
+def _time_of_interval(value: Interval) -> time:
+    if isinstance(value, InfiniteInterval):
+        raise DatetimeOverflowError("cannot convert infinite interval to time")
+    return after_midnight(value.parts[2] * MICROSECOND)
+
+
 def _first_moment(value: date) -> datetime:
     return to_moment(midnight(value))
 
@@ -273,6 +285,14 @@ def _with_integers() -> Iterator[Cast]:
         yield Cast(REAL, type_, CastLevel.ASSIGNMENT, partial(_real_to_integer, target=type_))
         yield Cast(FLOAT, type_, CastLevel.ASSIGNMENT, partial(float_to_integer, target=type_))
         yield Cast(BOOLEAN, type_, CastLevel.EXPLICIT, int)
+        yield Cast(type_, BYTEA, CastLevel.EXPLICIT, methodcaller("to_bytes", type_.length, signed=True))
+        yield Cast(BYTEA, type_, CastLevel.EXPLICIT, partial(_from_bytes, target=type_))
+
+
+def _from_bytes(value: bytes, target: SqlType) -> int:
+    if len(value) > target.length:
+        raise NumericOutOfRangeError(f"{target} out of range")
+    return int.from_bytes(value.rjust(target.length, b"\0"), signed=True)
 
 
 def _of_object_ids() -> Iterator[Cast]:
@@ -303,7 +323,8 @@ def _of_documents() -> Iterator[Cast]:
 
 
 def _from_document(value: Jsonb, target: SqlType, convert: Converter) -> Value:
-    kind = kind_of(value.text)
+    if (kind := kind_of(value.text)) == "null":
+        return None
     if kind != ("boolean" if target is BOOLEAN else "number"):
         shown = "numeric" if kind == "number" else kind
         raise InvalidParameterValueError(f"cannot cast jsonb {shown} to type {target}")
@@ -342,7 +363,7 @@ _CASTS: Final = (
     Cast(TIME, INTERVAL, CastLevel.IMPLICIT, lambda value: interval_of(since_midnight(value))),
     Cast(TIME, TIMETZ, CastLevel.IMPLICIT, in_session_zone),
     Cast(TIMETZ, TIME, CastLevel.ASSIGNMENT, without_zone),
-    Cast(INTERVAL, TIME, CastLevel.ASSIGNMENT, lambda value: after_midnight(value.parts[2] * MICROSECOND)),
+    Cast(INTERVAL, TIME, CastLevel.ASSIGNMENT, _time_of_interval),
     Cast(TIMESTAMP, TIME, CastLevel.ASSIGNMENT, methodcaller("time")),
     Cast(TIMESTAMPTZ, TIME, CastLevel.ASSIGNMENT, lambda value: to_local(value).time()),
     Cast(

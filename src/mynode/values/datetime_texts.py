@@ -182,7 +182,7 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
         words = text.lower().strip()
         if words == "epoch":
             return EPOCH, UTC
-        if words in ("infinity", "-infinity") and type_name not in _TIMES_OF_DAY:
+        if words in ("infinity", "+infinity", "-infinity") and type_name not in _TIMES_OF_DAY:
             return infinite_timestamp(-1 if words[0] == "-" else 1, False), UTC
         words = words if len(words) <= _MOST_CHARS else ""
         local_now = None if now is None else to_local(now)

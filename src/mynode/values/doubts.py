@@ -27,3 +27,9 @@ def watched[T](work: Callable[..., T], *arguments: object) -> T:
         return work(*arguments)
     finally:
         _IS_WATCHED.reset(token)
+
+
+def doubt(subject: str) -> None:
+    """Call this where the last release may have had another result."""
+    if is_watched():
+        raise Doubt(subject)

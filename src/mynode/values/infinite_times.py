@@ -18,7 +18,7 @@ def _refuse(*_: object, **__: object) -> NoReturn:
 
 
 class Infinite:
-    """What both kinds share. `sign` is 1 or -1."""
+    """What infinite dates, timestamps and intervals share. `sign` is 1 or -1."""
 
     sign: int
 

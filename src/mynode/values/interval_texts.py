@@ -18,6 +18,7 @@ from __future__ import annotations
 import re
 from collections.abc import Callable, Collection
 from contextvars import ContextVar
+from itertools import pairwise
 from typing import Final, NamedTuple
 
 from mynode.base.frozen import Frozen
@@ -30,7 +31,9 @@ from mynode.values.intervals import (
     MICROSECONDS_PER_MINUTE,
     MICROSECONDS_PER_SECOND,
     MONTHS_PER_YEAR,
+    InfiniteInterval,
     Interval,
+    infinite_interval,
     last_unit,
 )
 from mynode.values.time_units import unit_named
@@ -116,6 +119,8 @@ def parse_interval(text: str, fields: int = FIELDS[""]) -> Interval:
     reader = _Reader()
     shown = text if len(text) <= 60 else f"{text[:59]}…"
     text = text if len(text) <= _MOST_CHARS else ""
+    if (word := text.strip().lower()) in ("infinity", "+infinity", "-infinity"):
+        return infinite_interval(-1 if word[0] == "-" else 1)
     try:
         if text[:1] == "P":
             reader.read_iso(text)
@@ -148,6 +153,9 @@ class _Reader:
         is_ago = False
         found = _fields(text)
         if not found:
+            raise _WrongForm
+        kinds = [field[0] if field[0] == "ago" else field.lastgroup for field in found if field.lastgroup]
+        if "ago" in kinds[:-1] or ("word", "word") in pairwise(["word", *kinds]):
             raise _WrongForm
         for field in reversed(_with_signs(found)):
             match field.lastgroup:
@@ -291,7 +299,7 @@ class _Units(NamedTuple):
 
 def format_interval(value: Interval) -> str:
     """The text form in the session's style."""
-    return _WRITERS[interval_style()](value)
+    return str(value) if isinstance(value, InfiniteInterval) else _WRITERS[interval_style()](value)
 
 
 def _usual(value: Interval) -> str:

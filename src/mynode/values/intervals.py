@@ -7,9 +7,10 @@ and the last Sunday in October has 25 hours in Oslo.
 from __future__ import annotations
 
 from datetime import timedelta
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.values.infinite_times import Infinite, extreme
 
 MICROSECONDS_PER_SECOND: Final = 1_000_000
 MICROSECONDS_PER_MINUTE: Final = 60 * MICROSECONDS_PER_SECOND
@@ -62,6 +63,9 @@ class Interval(timedelta):
         try:
             self = super().__new__(cls, DAYS_PER_MONTH * months + days, 0, microseconds)
         except OverflowError:
+            for each in _INFINITE.values():
+                if each.parts == (months, days, microseconds):
+                    return each
             raise DatetimeOverflowError("interval out of range") from None
         if abs(months) > _MOST_MONTHS or abs(days) > timedelta.max.days or abs(microseconds) > _MOST_MICROSECONDS:
             raise DatetimeOverflowError("interval out of range")
@@ -75,6 +79,42 @@ class Interval(timedelta):
     def __repr__(self) -> str:
         months, days, microseconds = self.parts
         return f"Interval(months={months}, days={days}, microseconds={microseconds})"
+
+
+class InfiniteInterval(Infinite, Interval):
+    """`infinity` or `-infinity`. As in PostgreSQL's binary format, all its `parts` are the greatest or the least."""
+
+    def __bool__(self) -> bool:
+        return True
+
+    def __reduce_ex__(self, _: object) -> tuple[Any, ...]:
+        return infinite_interval, (self.sign,)
+
+
+def _infinite(sign: int) -> InfiniteInterval:
+    value = timedelta.__new__(InfiniteInterval, sign * timedelta.max.days)
+    value.sign = sign
+    value.parts = (extreme(value, 32), extreme(value, 32), extreme(value, 64))
+    return value
+
+
+_INFINITE: Final = {sign: _infinite(sign) for sign in (1, -1)}
+
+
+def infinite_interval(sign: int) -> InfiniteInterval:
+    """`infinity` for the sign 1, `-infinity` for -1."""
+    return _INFINITE[sign]
+
+
+def sign_of_sum(*terms: tuple[int, object], what: str = "interval") -> int:
+    """The sign of a sum that is infinite, or else 0. Each term is a sign and a time or an interval.
+
+    Raises `DatetimeOverflowError` for infinity minus infinity.
+    """
+    signs = {sign * value.sign for sign, value in terms if isinstance(value, Infinite)}
+    if len(signs) > 1:
+        raise DatetimeOverflowError(f"{what} out of range")
+    return sum(signs)
 
 
 def interval_of(duration: timedelta) -> Interval:
@@ -115,6 +155,8 @@ _LAST_UNITS: Final = {code: (words or "SECOND").rpartition(" ")[2].lower() for w
 
 def restricted_interval(value: Interval, fields: int, digits: int) -> Interval:
     """The interval truncated to the smallest unit of `fields`, with seconds rounded to `digits` fractional digits."""
+    if isinstance(value, Infinite):
+        return value
     months, days, microseconds = value.parts
     match last_unit(fields):
         case "year":

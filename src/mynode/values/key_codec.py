@@ -44,7 +44,7 @@ A column of an index can also have a descending order, and its NULLs first or la
 
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
-A CITEXT is encoded as the TEXT in lower case. An infinite time has only zeros or only ones after its tag.
+A CITEXT is encoded as the TEXT in lower case. An infinite value has only zeros or only ones after its tag.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. `key_parts` decodes some keys.
@@ -79,7 +79,7 @@ from mynode.values.infinite_times import (
     Infinite,
     extreme,
 )
-from mynode.values.intervals import MICROSECONDS_PER_SECOND, Interval
+from mynode.values.intervals import MICROSECONDS_PER_SECOND, InfiniteInterval, Interval
 from mynode.values.numeric_keys import INVERTED, encode_numeric
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
@@ -274,6 +274,7 @@ _ENCODERS: Final = _Encoders(
         time: lambda value: _TAGGED_WORD.pack(TIME_TAG, since_midnight(value) // MICROSECOND),
         ZonedTime: _encode_zoned_time,
         Interval: _encode_interval,
+        InfiniteInterval: lambda value: bytes((INTERVAL_TAG, *[0xFF * (value.sign > 0)] * (_TAGGED_INTERVAL.size - 1))),
         Inet: lambda value: bytes((INET_TAG, value.size, *value.network, value.bits, *value.address)),
         Jsonb: lambda value: _JSONB + value.order,
         Record: lambda value: encode_value(value.values),

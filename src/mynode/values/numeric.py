@@ -28,7 +28,9 @@ NAN: Final = Decimal("NaN")
 INFINITY: Final = Decimal("Infinity")
 NEGATIVE_INFINITY: Final = Decimal("-Infinity")
 _WORDS: Final = {"nan": NAN, "inf": INFINITY, "infinity": INFINITY}
-_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
+DIGITS: Final = "[0-9]++(?:_[0-9]++)*+"
+_FORM: Final = re.compile(rf"[+-]?({DIGITS}(\.({DIGITS})?)?|\.{DIGITS})([eE][+-]?{DIGITS})?")
+_BASED_FORM: Final = re.compile(r"[+-]?0(x(_?[0-9a-f])++|o(_?[0-7])++|b(_?[01])++)", re.ASCII | re.IGNORECASE)
 _USUAL_FORM: Final = re.compile(r"-?[0-9]{1,100}(?:\.[0-9]{1,100})?")
 _SPACES: Final = " \t\n\r\f\v"
 _MAX_EXPONENT_DIGITS: Final = 9
@@ -114,6 +116,11 @@ def overflow() -> NumericOutOfRangeError:
     return NumericOutOfRangeError("value overflows numeric format")
 
 
+def parse_based(text: str) -> int | None:
+    """The integer in a text such as `0x1F`, `0o17` or `-0b1_0`; None for other texts."""
+    return int(text, 0) if _BASED_FORM.fullmatch(text) else None
+
+
 def parse_numeric(text: str) -> Decimal | None:
     """The value with this text form; None if the text is not a number. Raises `NumericOutOfRangeError`."""
     if _USUAL_FORM.fullmatch(text):
@@ -124,8 +131,11 @@ def parse_numeric(text: str) -> Decimal | None:
         if word != "nan":
             return _WORDS[word].copy_negate() if stripped.startswith("-") else _WORDS[word]
         return NAN if stripped.lower() == "nan" else None
+    if (based := parse_based(stripped)) is not None:
+        return checked(from_integer(based, 0))
     if not _FORM.fullmatch(stripped):
         return None
+    stripped = stripped.replace("_", "")
     mantissa, _, exponent = stripped.lower().partition("e")
     if len(mantissa) > MAX_TEXT_LENGTH or len(exponent.lstrip("+-0")) > _MAX_EXPONENT_DIGITS:
         raise overflow()

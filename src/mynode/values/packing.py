@@ -26,7 +26,8 @@ stored on disk.
 
 Decoding checks everything, and raises `ValueError` for other data.
 
-An infinite date or timestamp is the greatest or the least signed number of its size.
+An infinite date or timestamp is the greatest or the least signed number of its size. So is each part of an infinite
+interval.
 """
 
 from __future__ import annotations
@@ -52,7 +53,8 @@ from msgspec.msgpack import Ext
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import LONG_BYTES, MAX_COLUMNS, MIB
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.base.sql_errors import DatetimeOverflowError, PrerequisiteStateError
+from mynode.base.versions import OLDER_MEMBERS
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
     EPOCH,
@@ -78,7 +80,7 @@ from mynode.values.infinite_times import (
     infinite_timestamp,
     sign_of_extreme,
 )
-from mynode.values.intervals import Interval
+from mynode.values.intervals import InfiniteInterval, Interval
 from mynode.values.numeric import INFINITY, MAX_SCALE, MAX_WHOLE_DIGITS, NAN, NEGATIVE_INFINITY, checked, format_numeric
 from mynode.values.portions import portions
 from mynode.values.range_forms import between, brackets_of
@@ -106,8 +108,9 @@ CITEXT_CODE: Final = 20
 COLLATED_CODE: Final = 21
 SORTED_TEXT_CODE: Final = 22
 
+_INFINITE_TYPES: Final = (InfiniteDate, InfiniteTimestamp, InfiniteInterval)
 EXTENSION_TYPES: Final = frozenset(
-    (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, InfiniteDate, InfiniteTimestamp)
+    (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, *_INFINITE_TYPES)
 )
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
@@ -165,6 +168,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(TIMETZ_CODE, _ZONED_TIME.pack(since, seconds))
         case time():
             return _extension((TIME_CODE, _MICROSECONDS.pack(since_midnight(value) // MICROSECOND)))
+        case InfiniteInterval() if OLDER_MEMBERS.get()(()):
+            raise PrerequisiteStateError("infinite intervals cannot be used until all nodes are upgraded")
         case Interval():
             return _extension((INTERVAL_CODE, _INTERVAL.pack(*value.parts)))
         case Inet():

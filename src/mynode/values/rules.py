@@ -10,6 +10,8 @@ function returns the same. So each records the versions of the rules that it use
 | `text search`         | a number                               | a release that changes a headline or a rewrite  |
 | `texts of types`      | a number                               | a release that changes how CHAR or REAL is      |
 |                       |                                        | written                                         |
+| `corrections`         | a number                               | a release that changes powers of NUMERIC,       |
+|                       |                                        | `width_bucket`, quarters or texts of INET       |
 | `collations`          | that of ICU                            | a release, which requires one version of icu4py |
 | `stemmers`            | that of the library                    | a release                                       |
 | `time zones: NAME`    | a checksum of the zone                 | a release, which requires one version of tzdata |
@@ -45,6 +47,7 @@ FUNCTIONS: Final = "functions"
 REGULAR_EXPRESSIONS: Final = "regular expressions"
 TEXT_SEARCH: Final = "text search"
 TEXTS_OF_TYPES: Final = "texts of types"
+CORRECTIONS: Final = "corrections"
 COLLATIONS: Final = "collations"
 STEMMERS: Final = "stemmers"
 TIME_ZONES: Final = "time zones"
@@ -69,6 +72,7 @@ _VERSIONS: Final[dict[str, Callable[[], str]]] = {
     REGULAR_EXPRESSIONS: lambda: "1",
     TEXT_SEARCH: lambda: "1",
     TEXTS_OF_TYPES: lambda: "1",
+    CORRECTIONS: lambda: "1",
     COLLATIONS: lambda: "78.3",
     STEMMERS: lambda: "2.2.0",
     TIME_ZONES: checksum_of_zones,

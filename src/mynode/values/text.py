@@ -37,7 +37,7 @@ from mynode.values.documents import Json, Jsonb
 from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
-from mynode.values.numeric import format_numeric, parse_numeric
+from mynode.values.numeric import DIGITS, format_numeric, parse_based, parse_numeric
 from mynode.values.padding import Convert, Padded, for_parts, spelled, speller, with_spaces
 from mynode.values.portions import portions, strip
 from mynode.values.range_forms import format_range, parse_range
@@ -92,7 +92,7 @@ from mynode.values.types import (
 )
 lazy from mynode.values.extended import api as extended_types
 
-_INTEGER_FORM: Final = re.compile(r"[+-]?[0-9]+", re.ASCII)
+_INTEGER_FORM: Final = re.compile(f"[+-]?{DIGITS}")
 _FLOAT_FORM: Final = re.compile(r"[+-]?([0-9]+\.?[0-9]*|\.[0-9]+)(e[+-]?[0-9]+)?", re.ASCII | re.IGNORECASE)
 _UUID_FORM: Final = re.compile(r"\{(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}\}|(?:[0-9a-f]{4}-?){7}[0-9a-f]{4}", re.IGNORECASE)
 _FLOAT_WORDS: Final = {"nan": math.nan, "inf": math.inf, "infinity": math.inf}
@@ -410,11 +410,12 @@ def _parse_boolean(text: str) -> bool | None:
 def _parse_integer(text: str, target: SqlType, least: int, most: int) -> int | None:
     stripped = text.strip(_SPACES)
     if not _INTEGER_FORM.fullmatch(stripped):
-        return None
-    if len(stripped) <= _MAX_INTEGER_DIGITS:
-        value = int(stripped)
-        if least <= value <= most:
-            return value
+        if (value := parse_based(stripped)) is None:
+            return None
+    else:
+        value = int(stripped) if len(stripped) <= _MAX_INTEGER_DIGITS else most + 1
+    if least <= value <= most:
+        return value
     raise NumericOutOfRangeError(f'value "{shortened(text)}" is out of range for type {target}')
 
 

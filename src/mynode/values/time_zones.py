@@ -170,6 +170,11 @@ def zone_named(name: str) -> tzinfo:
     return _compared(found) if is_watched() else found
 
 
+def is_abbreviation(name: str) -> bool:
+    """Whether it is one like `CET`."""
+    return name.lower() in _OFFSETS or name.lower() in _CHANGING or name.upper() == "MSK"
+
+
 def _compared(zone: tzinfo) -> tzinfo:
     """The same zone, which reports where the machine's file differs; see `doubts`."""
     if not isinstance(zone, zoneinfo.ZoneInfo):

@@ -83,7 +83,7 @@ from mynode.values.infinite_times import (
     InfiniteDate,
     InfiniteTimestamp,
 )
-from mynode.values.intervals import FIELDS, FULL_PRECISION, Interval
+from mynode.values.intervals import FIELDS, FULL_PRECISION, InfiniteInterval, Interval
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
 
@@ -923,6 +923,7 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     time: TIME,
     ZonedTime: TIMETZ,
     Interval: INTERVAL,
+    InfiniteInterval: INTERVAL,
     uuid.UUID: UUID,
     Inet: INET,
     Citext: CITEXT,
@@ -968,6 +969,7 @@ _WIDER: Final[tuple[tuple[type, set[type]], ...]] = (
     (Decimal, {int, WideInteger}),
     (float, {int, WideInteger, Decimal}),
     (InfiniteDate, {date}),
+    (InfiniteInterval, {Interval}),
     (InfiniteTimestamp, {datetime}),
     (_AwareInfinite, {AwareDatetime}),
 )

@@ -88,7 +88,7 @@ from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.partitions import table_of_key
 from mynode.sql.functions.records import entry_of
-from mynode.sql.functions.registry import is_aggregate, is_function
+from mynode.sql.functions.registry import is_aggregate, takes_one
 from mynode.sql.functions.row_versions import ADDRESS, AS_XID, CATALOG_XMIN, NEW_XMIN, UNKNOWN_XMIN, XMIN
 from mynode.sql.functions.series import as_records
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
@@ -130,6 +130,7 @@ from mynode.values.types import (
     RECORD_ARRAY,
     REGTYPE,
     TEXT,
+    TYPE_NAMES,
     UNKNOWN,
     VOID,
     XID8,
@@ -139,6 +140,7 @@ from mynode.values.types import (
     collated,
     has_rows,
     is_collatable,
+    is_in_pg_type,
 )
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
@@ -146,10 +148,7 @@ lazy from mynode.sql.sql_json import api as sql_json
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 
-_CASTS: Final = (
-    "bool", "bytea", "date", "float4", "float8", "int2", "int4", "int8",
-    "cidr", "inet", "name", "oid", "numeric", "text", "timestamptz", "uuid", "varchar",
-)  # fmt: skip
+_CASTS: Final = frozenset(name.lower() for name in TYPE_NAMES if name.isidentifier() and is_in_pg_type(name.lower()))
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
 _SPECIAL_CALLS: Final = frozenset(
     ("coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
@@ -711,7 +710,7 @@ class Binder:
                 return self._type_of(self.bind(node.arguments[0]))
             case "pg_collation_for" if len(node.arguments) == 1:
                 return collations.name_for(self.bind(node.arguments[0]), node.position)
-        if len(node.arguments) == 1 and node.name in _CASTS and not is_function(node.name):
+        if len(node.arguments) == 1 and node.name in _CASTS and not takes_one(node.name):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
         call = self.plain_call(node, in_from=False)  # An unknown name is the error to report, whatever its clauses.

@@ -620,6 +620,11 @@ class ExpressionPrinter:
                 return f"EXTRACT({word} FROM {self.piece(source).text})"
             case "timezone", [zone, time]:
                 return f"({self._inner(self.value(time))} AT TIME ZONE {self._inner(self.value(zone))})"
+            case "timezone", [time]:
+                return f"({self._inner(self.value(time))} AT LOCAL)"
+            case "is_normalized", [text, *form]:
+                words = "".join(f" {each.value}" for each in form if isinstance(each, ast.StringLiteral))
+                return f"({self._inner(self.value(text))} IS{words} NORMALIZED)"
             case "overlaps", _:
                 return f"(({self.listed(arguments[:2])}) OVERLAPS ({self.listed(arguments[2:])}))"
             case "position", [text, part]:

@@ -22,7 +22,8 @@ from zoneinfo import ZoneInfo
 from mynode.base.errors import IndexNotRebuiltError, MyNodeError, NoQuorumError
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import SqlError
-from mynode.mvcc.cluster_version import OLDER_MEMBERS, named_nodes
+from mynode.base.versions import OLDER_MEMBERS
+from mynode.mvcc.cluster_version import named_nodes
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.collating import SORT_KEY, without_variant
 from mynode.sql.binding.index_expressions import BoundIndex
@@ -33,8 +34,21 @@ from mynode.sql.plan.expressions import Call, Constant, Expression, walk
 from mynode.values import rules
 from mynode.values.doubts import Doubt, watched
 from mynode.values.rules import Rules, differing, own_rules
+from mynode.values.time_units import unit_named
 from mynode.values.time_zones import zone_named
-from mynode.values.types import BPCHAR, FIXED_COLLATIONS, FLOAT, INTERVAL, REAL, TEXTS, Category, Row
+from mynode.values.types import (
+    BPCHAR,
+    CIDR,
+    FIXED_COLLATIONS,
+    FLOAT,
+    INET,
+    INTERVAL,
+    NUMERIC,
+    REAL,
+    TEXTS,
+    Category,
+    Row,
+)
 lazy from mynode.sql.binding.older_entries import as_in_release
 lazy from mynode.sql.routines import api as routines
 
@@ -48,13 +62,14 @@ _BY_NAMES: Final = {
     "ts_headline": (rules.STEMMERS, rules.TEXT_SEARCH, rules.UNICODE),
     "ts_rewrite": (rules.TEXT_SEARCH,),
     "collate": (rules.COLLATIONS,),
-    "initcap normalize parse_ident quote_ident unaccent": (rules.UNICODE,),
+    "casefold initcap is_normalized unicode_assigned normalize parse_ident quote_ident unaccent": (rules.UNICODE,),
     "show_trgm similarity word_similarity strict_word_similarity": _TRIGRAMS,
     """^ acos acosd acosh asin asind asinh atan atan2 atan2d atand atanh cbrt cos cosd cosh cot cotd exp ln log log10
-    pow power sin sind sinh tan tand tanh""": (rules.MATHEMATICS,),
+    erf erfc gamma lgamma pow power sin sind sinh tan tand tanh""": (rules.MATHEMATICS,),
 }
 _BY_NAME: Final = {name: subjects for names, subjects in _BY_NAMES.items() for name in names.split()}
 """The subjects that a function, an operator or a word of SQL may need."""
+_WITH_PATHS: Final = ("json_exists", "json_query", "json_value")
 _FIXED: Final = {each._replace(is_explicit=it) for each in FIXED_COLLATIONS.values() for it in (False, True)}
 _WORDS_OF_ZONES: Final = ("zone", "timezone", "timestamptz", "make_timestamptz", "to_timestamp", "execute")
 """A body is resolved only when it runs, so its words must tell what it may need."""
@@ -75,8 +90,10 @@ def rules_of(index: Index, bound: BoundIndex) -> Rules:
 
 def other_rules(index: Index, bound: BoundIndex) -> frozenset[str]:
     """The subjects in which the rules of its entries may differ from this node's."""
-    if index.rules or not index.has_rules:
+    if not index.has_rules:
         return differing(index.rules)
+    if index.rules:  # It may be older than a subject.
+        return differing(index.rules) | ({rules.CORRECTIONS} & _subjects(index, bound) - dict(index.rules).keys())
     unknown = _subjects(index, bound) - {rules.MATHEMATICS}  # A node keeps its machine when it is upgraded.
     return differing(tuple((subject, _SAME_IN_OLDER_RELEASES.get(subject, "unknown")) for subject in unknown))
 
@@ -171,9 +188,9 @@ def _subjects(index: Index, bound: BoundIndex) -> set[str]:
 def _of_call(call: Call) -> Iterator[str]:
     function, types = call.function, [argument.type for argument in call.arguments]
     name = function.name.partition(" ")[0]
-    if name == "timezone":
-        yield from _of_zone(call.arguments[0])
-    elif name in ("@?", "@@") or name.startswith("jsonb_path_"):
+    if name in ("timezone", "date_add", "date_subtract"):
+        yield from _of_zone(call.arguments[0 if name == "timezone" else -1])
+    elif name in ("@?", "@@") or name.startswith("jsonb_path_") or name in _WITH_PATHS:
         path = call.arguments[1]
         if path.type.name == "jsonpath" and (not isinstance(path, Constant) or "like_regex" in str(path.value)):
             yield from _PATTERNS
@@ -181,6 +198,15 @@ def _of_call(call: Call) -> Iterator[str]:
         yield from subjects if function.result is FLOAT else ()
     elif subjects != _PATTERNS or (len(types) > 1 and types[1].category is not Category.NUMBER):
         yield from subjects
+    shows_address = function.result.base in TEXTS and not {INET, CIDR}.isdisjoint(types)
+    is_quarter = name in ("extract", "date_part") and INTERVAL in types and _may_be_quarter(call.arguments[0])
+    if (
+        shows_address
+        or is_quarter
+        or name == "width_bucket"
+        or (name in ("^", "pow", "power") and function.result is NUMERIC)
+    ):
+        yield rules.CORRECTIONS
     if name == SORT_KEY or without_variant(name) != name:
         yield rules.COLLATIONS
     if function.extension == "pg_trgm":
@@ -194,6 +220,10 @@ def _of_call(call: Call) -> Iterator[str]:
         for part in type_.parts()
     ):
         yield rules.TEXTS_OF_TYPES
+
+
+def _may_be_quarter(unit: Expression) -> bool:
+    return not isinstance(unit, Constant) or unit_named(str(unit.value)) == "quarter"
 
 
 def _of_zone(name: Expression) -> Iterator[str]:

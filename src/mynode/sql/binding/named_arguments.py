@@ -7,6 +7,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.syntax import ast
+lazy from mynode.sql.routines import api as routines
 
 _Parameters: TypeAlias = dict[str, bool | int | str | None]
 _MISSING: Final = None
@@ -19,9 +20,7 @@ _ON_PATH: Final[_Parameters] = {
 }
 
 PARAMETERS: Final[dict[str, _Parameters]] = {
-    "make_date": dict.fromkeys(("year", "month", "day"), _MISSING),
-    "make_time": dict.fromkeys(("hour", "min", "sec"), _MISSING),
-    "make_timestamp": dict.fromkeys(("year", "month", "mday", "hour", "min", "sec"), _MISSING),
+    "random_normal": {"mean": 0, "stddev": 1},
     "make_interval": dict.fromkeys(("years", "months", "weeks", "days", "hours", "mins", "secs"), 0),
     "jsonb_set": {"jsonb_in": _MISSING, "path": _MISSING, "replacement": _MISSING, "create_if_missing": True},
     "jsonb_set_lax": {
@@ -38,15 +37,18 @@ PARAMETERS: Final[dict[str, _Parameters]] = {
         for suffix in ("", "_tz")
     },
 }
-"""The parameters and defaults of each function that accepts named arguments."""
+"""The parameters and defaults of the functions that can skip an argument."""
 
 
 def in_order(call: ast.FunctionCall) -> ast.FunctionCall:
     """The call with all arguments in the order of the parameters. Raises `UndefinedFunctionError`."""
     if not call.names:
         return call
-    parameters = PARAMETERS.get(call.name, {})
     first_named = len(call.arguments) - len(call.names)
+    overloads = routines.parameter_names(call.name)
+    fitting = (names for names in overloads if {*names[first_named : len(call.arguments)]} == {*call.names})
+    own = next(fitting, ())[: len(call.arguments)] or max(overloads, key=len, default=())
+    parameters = PARAMETERS.get(call.name) or dict.fromkeys(own, _MISSING)
     given = dict(zip([*list(parameters)[:first_named], *call.names], call.arguments, strict=False))
     values = [given.get(name) or _literal(default, call.position) for name, default in parameters.items()]
     if len(given) < len(call.arguments) or not given.keys() <= parameters.keys() or None in values:

@@ -35,6 +35,7 @@ from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import (
     BPCHAR,
+    BYTEA,
     CIDR,
     CITEXT,
     DATE,
@@ -138,6 +139,9 @@ def like(calls: TypedCalls, node: ast.Like, parts: Sequence[Expression], positio
     def bind(parts: Sequence[Expression]) -> Call:
         if parts[0].type is CITEXT and node.escape is None:
             return calls.operator(symbol, parts, positions, node.position)
+        if name == "like" and {part.type for part in parts} - {UNKNOWN} == {BYTEA}:
+            backslash = [Constant(b"\\", BYTEA)] * len(escape)
+            return calls.call_of(resolve_function(name, [BYTEA] * 3, node.position), [*parts, *backslash], positions)
         if any(part.type not in (*TEXTS, CITEXT, UNKNOWN) for part in parts):
             raise UndefinedFunctionError(
                 f"operator does not exist: {parts[0].type} {symbol} {parts[1].type}", position=node.position

@@ -88,6 +88,10 @@ _KEEPING_ELEMENTS: Final = frozenset(
         "array_prepend",
         "array_remove",
         "array_replace",
+        "array_reverse",
+        "array_sample",
+        "array_shuffle",
+        "array_sort",
         "trim_array",
         "unnest",
     )

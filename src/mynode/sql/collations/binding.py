@@ -3,8 +3,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from dataclasses import replace
+from functools import partial
 from typing import Final
 
+from mynode.base.interned import interned
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     CollationMismatchError,
     DatatypeMismatchError,
@@ -23,6 +27,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.plan.expressions import Call, Constant, Expression, PlanColumn
 from mynode.sql.syntax import ast
+from mynode.values.compare import order_key_for
 from mynode.values.types import ANY, BPCHAR, TEXT, UNKNOWN, Collating, SqlType, collated, is_collatable, uncollated
 
 _EQUALITIES: Final = {"=": "=", "<>": "<>", "texteq": "=", "textne": "<>"}
@@ -117,6 +122,10 @@ def function_for(function: Function, operands: Sequence[Expression], position: i
     if name in orders.COMPARISONS or name in orders.CHOICES:
         key = orders.sort_function(function.parameters[0], operands, position)
         return function if key is None else orders.by_keys(function, key)
+    if name in ("array_sort", "width_bucket"):
+        array = function.parameters[name == "width_bucket"]
+        key = array.element and orders.sort_function(array, operands[name == "width_bucket" :][:1], position)
+        return function if key is None else _in_order_of(function, key)
     if function.parameters[:1] != (TEXT,) or function.extension is not None:
         return function
     collation = collation_of(operands)
@@ -133,6 +142,15 @@ def function_for(function: Function, operands: Sequence[Expression], position: i
             f"nondeterministic collations are not supported for {name}()", hint='Add COLLATE "C" to the operand.'
         )
     return function
+
+
+@interned
+def _in_order_of(function: Function, key: Function) -> Function:
+    """A function of arrays whose implementation takes the sort key of elements first. `key` is that of an array."""
+    of_array = order_key_for(key.result)
+    work = function.implementation.func if isinstance(function.implementation, partial) else unreachable("it has a key")
+    run = partial(work, lambda element: of_array(key.implementation((element,))))
+    return replace(function, name=f"{function.name}_sorted", implementation=run)
 
 
 def _is_regular(function: Function) -> bool:

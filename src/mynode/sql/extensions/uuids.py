@@ -9,6 +9,7 @@ from typing import Final
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.extensions.available import members_of
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.random_values import random_uuid
 from mynode.values.types import TEXT, UUID
 
 _EPOCH: Final = datetime(1582, 10, 15, tzinfo=UTC)
@@ -28,10 +29,6 @@ def _of_time(context: ExecutionContext) -> uuid.UUID:
     return uuid.UUID(int=time << 64 | context.random.getrandbits(64) | _MULTICAST, version=1)
 
 
-def _random(context: ExecutionContext) -> uuid.UUID:
-    return uuid.UUID(int=context.random.getrandbits(128), version=4)
-
-
 def _constant(name: str) -> Function:
     return Function(name, (), UUID, lambda: _CONSTANTS[name])
 
@@ -41,7 +38,7 @@ FUNCTIONS: Final = members_of(
     (
         *(
             Function(f"uuid_generate_{version}", (), UUID, work, takes_context=True, volatile=True)
-            for version, work in (("v1", _of_time), ("v1mc", _of_time), ("v4", _random))
+            for version, work in (("v1", _of_time), ("v1mc", _of_time), ("v4", random_uuid))
         ),
         Function("uuid_generate_v3", (UUID, TEXT), UUID, uuid.uuid3),
         Function("uuid_generate_v5", (UUID, TEXT), UUID, uuid.uuid5),

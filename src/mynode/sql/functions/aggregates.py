@@ -211,10 +211,20 @@ def _extreme(name: str, type_: SqlType) -> Aggregate:
 
 @lru_cache(1_024)
 def extreme_of(name: str, type_: SqlType) -> Aggregate:
-    """`min` or `max` for an enumerated type or an array."""
+    """`min` or `max` for an enumerated type, a row or an array."""
     key: Callable[[Any], Any] = type_.labels.index if type_.labels else order_key_for(type_)
     step = partial(_best, choose=partial(min if name == "min" else max, key=key))
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, merge=_merging(step))
+
+
+@lru_cache(1_024)
+def any_value_of(type_: SqlType) -> Aggregate:
+    """`any_value`. It returns the first value that is not NULL."""
+
+    def step(found: Value, values: Sequence[Value]) -> Value:
+        return values[0] if found is None and values else found
+
+    return Aggregate("any_value", type_, type_, None, step, _same, nullable=True, merge=_merging(step))
 
 
 _UNORDERED: Final = (JSON, JSONB, array_of(JSON))
@@ -317,4 +327,4 @@ AGGREGATES: Final = (
     *STATISTICS,
     *REGRESSION,
 )
-"""All aggregates. Unlike PostgreSQL 15, `min` and `max` also accept BOOLEAN, BYTEA and UUID."""
+"""All aggregates. Unlike PostgreSQL, `min` and `max` also accept BOOLEAN and UUID."""

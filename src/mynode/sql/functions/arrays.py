@@ -5,11 +5,13 @@ Functions that do not look at the elements exist once, for `ANY_ARRAY`. Subscrip
 
 from __future__ import annotations
 
+from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
+from heapq import merge
 from math import prod
-from operator import add, eq, ge, gt, le, lt, ne
+from operator import add, eq, ge, gt, itemgetter, le, lt, ne
 from typing import Any, Final
 from uuid import UUID
 
@@ -25,6 +27,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.functions.array_sets import contains, overlaps
 from mynode.sql.functions.comparison import EQUALITY, INEQUALITY, as_in_python, is_folded
 from mynode.sql.functions.function import Aggregate, Failure, Function, Implementation
+from mynode.sql.functions.random_values import sample
 from mynode.sql.functions.series import returning
 from mynode.values.arrays import (
     MAX_DIMENSIONS,
@@ -220,7 +223,7 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
     """The subscript of the first equal element from `start` on."""
     if array is None:
         return None
-    _check_one_dimension(array)
+    _check_searchable(array)
     if start is None:
         raise InvalidParameterValueError("initial position must not be null")
     first, key = first_number(array), order_key(value)
@@ -236,6 +239,11 @@ def position(array: Array | None, value: Value, start: int | None = 1) -> int | 
     return None
 
 
+def _check_searchable(array: Array) -> None:
+    if array and isinstance(array[0], tuple):
+        raise FeatureNotSupportedError("searching for elements in multidimensional arrays is not supported")
+
+
 def _is_short_text(value: Value) -> bool:
     return type(value) is str and len(value) <= _SHORT_CHARS
 
@@ -243,7 +251,7 @@ def _is_short_text(value: Value) -> bool:
 def positions(array: Array | None, value: Value) -> Array | None:
     if array is None:
         return None
-    _check_one_dimension(array)
+    _check_searchable(array)
     key = order_key(value)
     return tuple([ordinal for ordinal, element in enumerate(array, first_number(array)) if order_key(element) == key])
 
@@ -252,6 +260,28 @@ def trimmed(array: Array, count: int) -> Array:
     if not 0 <= count <= len(array):
         raise ArraySubscriptError(f"number of elements to trim must be between 0 and {len(array)}")
     return array[: len(array) - count]
+
+
+def sorted_array(
+    key: Callable[[Value], Any], array: Array, descending: bool = False, nulls_first: bool | None = None
+) -> Array:
+    """The items of the first dimension, in the order of their keys."""
+    items = [item for item in with_pauses(array) if item is not None]
+    keys = list(map(key, with_pauses(items)))
+    starts = with_pauses(range(0, len(keys), _SEARCHED_AT_ONCE))
+    in_order = partial(sorted, key=keys.__getitem__, reverse=descending)
+    runs = [in_order(range(len(keys))[start : start + _SEARCHED_AT_ONCE]) for start in starts]
+    order = with_pauses(merge(*runs, key=keys.__getitem__, reverse=descending))
+    nulls, found = (None,) * (len(array) - len(items)), tuple(map(items.__getitem__, order))
+    return nulls + found if (descending if nulls_first is None else nulls_first) else found + nulls
+
+
+def _bucket(key: Callable[[Value], Any], value: Value, thresholds: Array) -> int:
+    if len(dimensions(thresholds)) > 1:
+        raise ArraySubscriptError("thresholds must be one-dimensional array")
+    if None in thresholds:
+        raise NullValueNotAllowedError("thresholds array must not contain NULLs")
+    return bisect_right(thresholds, key(value), key=key)
 
 
 # --- texts -----------------------------------------------------------------------------------------------------------
@@ -292,11 +322,15 @@ def _parts(text: str | None, separator: str | None, null: str | None = None) -> 
     return from_text(text, separator, null) or ()
 
 
-def filled(value: Value, sizes: Array | None) -> Array:
+def filled(value: Value, sizes: Array | None, *bounds: Array | None) -> Array:
     """An array with these dimensions whose elements all have this value."""
     _check_one_dimension(sizes)
-    if sizes is None or None in sizes:
-        raise InvalidParameterValueError("dimension values cannot be null")
+    if sizes is None or any(each is None or None in each for each in (sizes, *bounds)):
+        raise NullValueNotAllowedError("dimension values cannot be null")
+    if bounds and len(bounds[0] or ()) != len(sizes):
+        raise ArraySubscriptError("wrong number of array subscripts")
+    if bounds and set(bounds[0] or ()) - {1}:
+        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
     if len(sizes) > MAX_DIMENSIONS or prod(max(size, 1) for size in sizes) > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     filled: Value = value
@@ -347,6 +381,9 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
         equal, unequal, *_ = _comparisons(array)
         yield Function("array_eq", pair, BOOLEAN, equal.implementation)
         yield Function("array_ne", pair, BOOLEAN, unequal.implementation)
+        yield Function("width_bucket", (element, array), INTEGER, partial(_bucket, key := order_key_for(element)))
+        for count in range(3):
+            yield Function("array_sort", (array, *[BOOLEAN] * count), array, partial(sorted_array, key))
     yield operator("||", pair, array, concatenate, strict=False, nullable=True)
     yield operator("||", (array, element), array, append, strict=False)
     yield operator("||", (element, array), array, prepend, strict=False)
@@ -361,7 +398,11 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
     yield returning("unnest", (array,), (("unnest", element),), elements)
     yield returning("_pg_expandarray", (array,), (("x", element), ("n", INTEGER)), numbered)
     yield Function("trim_array", (array, INTEGER), array, trimmed)
-    yield Function("array_fill", (element, _INTEGERS), array, filled, strict=False)
+    yield Function("array_reverse", (array,), array, itemgetter(slice(None, None, -1)))
+    yield Function("array_shuffle", (array,), array, sample, takes_context=True, volatile=True)
+    yield Function("array_sample", (array, INTEGER), array, sample, takes_context=True, volatile=True)
+    for count in (1, 2):
+        yield Function("array_fill", (element, *[_INTEGERS] * count), array, filled, strict=False)
 
 
 def _unless_null(change: Callable[..., Array]) -> Implementation:

@@ -17,6 +17,7 @@ from mynode.values.text import parse_text
 from mynode.values.types import (
     FLOAT,
     INTEGERS,
+    JSONB,
     NUMERIC,
     REGISTERED,
     TEXT,
@@ -48,7 +49,9 @@ def cast_function(cast: Cast) -> Function:
     is_float = cast.source in INTEGERS and cast.target is FLOAT
     inline = "float({0})" if is_float else "{0}" if is_same_value(cast) and cast.source not in VECTORS else None
     failure = Failure.NEVER if is_float or _always_fits(cast.source, cast.target) else Failure.ANY
-    return Function(name, (cast.source,), cast.target, cast.convert, inline, failure=failure)
+    return Function(
+        name, (cast.source,), cast.target, cast.convert, inline, nullable=cast.source is JSONB, failure=failure
+    )
 
 
 def _always_fits(source: SqlType, target: SqlType) -> bool:

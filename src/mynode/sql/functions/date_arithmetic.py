@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import calendar
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime, timedelta
+from datetime import UTC, datetime, timedelta, tzinfo
 from functools import partial
 from typing import Any, Final
 
@@ -20,6 +20,7 @@ from mynode.sql.functions.series import returning
 from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted
 from mynode.values.infinite_times import (
     Infinite,
+    infinite_timestamp,
 )
 from mynode.values.interval_texts import format_interval
 from mynode.values.intervals import (
@@ -27,31 +28,33 @@ from mynode.values.intervals import (
     MONTHS_PER_YEAR,
     Interval,
     elapsed,
+    infinite_interval,
     multiple,
+    sign_of_sum,
 )
-from mynode.values.time_zones import session_zone, to_local, to_moment
-from mynode.values.types import DATE, INTERVAL, TIMESTAMP, TIMESTAMPTZ
+from mynode.values.time_zones import session_zone, to_local, to_moment, zone_named
+from mynode.values.types import DATE, INTERVAL, TEXT, TIMESTAMP, TIMESTAMPTZ
 
 
-def plus(value: datetime, interval: Interval, sign: int = 1) -> datetime:
+def plus(value: datetime, interval: Interval, sign: int = 1, zone: tzinfo | None = None) -> datetime:
     """Add `sign` times the interval: first its months, then its days, then the rest.
 
     If a month has no such day, the result is its last day. For a time with a time zone, months and days are counted in
-    the session's zone, so that a day can have 23 or 25 hours. Raises `DatetimeOverflowError`.
+    `zone` or the session's, so that a day can have 23 or 25 hours. Raises `DatetimeOverflowError`.
     """
-    if isinstance(value, Infinite):
-        return value
+    if isinstance(value, Infinite) or type(interval) is not Interval:
+        return infinite_timestamp(sign_of_sum((1, value), (sign, interval), what="timestamp"), value.tzinfo is not None)
     months, days, microseconds = interval.parts
     if months:
-        value = _on_calendar(value, _months_later, sign * months)
+        value = _on_calendar(value, _months_later, sign * months, zone)
     if days:
-        value = _on_calendar(value, shifted, DAY * (sign * days))
+        value = _on_calendar(value, shifted, DAY * (sign * days), zone)
     return shifted(value, MICROSECOND * (sign * microseconds)) if microseconds else value
 
 
-def _on_calendar[T](value: datetime, move: Callable[[datetime, T], datetime], by: T) -> datetime:
-    """Move a time. A time with a time zone is moved by the calendar and clock of the session's zone."""
-    if value.tzinfo is None or (zone := session_zone()) is UTC:
+def _on_calendar[T](value: datetime, move: Callable[[datetime, T], datetime], by: T, zone: tzinfo | None) -> datetime:
+    """Move a time. A time with a time zone is moved by the calendar and clock of `zone`, or of the session's."""
+    if value.tzinfo is None or (zone := zone or session_zone()) is UTC:
         return move(value, by)
     return to_moment(move(to_local(value, zone), by), zone)
 
@@ -76,7 +79,9 @@ def _days_in(year: int, month: int) -> int:
 
 def difference(left: datetime, right: datetime) -> Interval:
     """`left - right` in days and a time."""
-    return elapsed(left - right)
+    if type(left) is type(right) is datetime:
+        return elapsed(left - right)
+    return infinite_interval(sign_of_sum((1, left), (-1, right)))
 
 
 def age(left: datetime, right: datetime) -> Interval:
@@ -84,6 +89,8 @@ def age(left: datetime, right: datetime) -> Interval:
 
     If the later time has the smaller day of the month, days are borrowed from the earlier time's month.
     """
+    if isinstance(left, Infinite) or isinstance(right, Infinite):
+        return difference(left, right)
     if left.tzinfo is not None:
         left, right = to_local(left), to_local(right)
     sign, first, last = (1, right, left) if left >= right else (-1, left, right)
@@ -103,6 +110,8 @@ def _age_today(context: Any, value: datetime) -> Interval:
 
 def date_bin(stride: Interval, value: datetime, origin: datetime) -> datetime:
     """The beginning of the period that contains the time. Periods of this length begin at `origin`."""
+    if isinstance(stride, Infinite):
+        raise DatetimeOverflowError("timestamps cannot be binned into infinite intervals")
     if stride.parts[0]:
         raise FeatureNotSupportedError("timestamps cannot be binned into intervals containing months or years")
     if stride <= timedelta():
@@ -112,15 +121,20 @@ def date_bin(stride: Interval, value: datetime, origin: datetime) -> datetime:
     return shifted(value, -((value - origin) % timedelta(stride.days, stride.seconds, stride.microseconds)))
 
 
-def _series(start: datetime, stop: datetime, step: Interval) -> Iterator[datetime]:
-    if not step:
-        raise InvalidParameterValueError("step size cannot equal zero")
+def _series(start: datetime, stop: datetime, step: Interval, zone: str | None = None) -> Iterator[datetime]:
+    if not step or isinstance(step, Infinite):
+        raise InvalidParameterValueError(f"step size cannot {'be infinite' if step else 'equal zero'}")
+    in_zone = None if zone is None else zone_named(zone)
     is_rising = step > timedelta()
     value = start
     while value <= stop if is_rising else value >= stop:
         pause_if_due()
         yield value
-        value = plus(value, step)
+        value = plus(value, step, 1, in_zone)
+
+
+def _plus_in_zone(sign: int, value: datetime, interval: Interval, zone: str | None = None) -> datetime:
+    return plus(value, interval, sign, None if zone is None else zone_named(zone))
 
 
 def offset_of(zone: Interval) -> timedelta:
@@ -164,6 +178,16 @@ DATE_ARITHMETIC: Final = (
     _operator("+", (DATE, INTERVAL), TIMESTAMP, lambda value, interval: plus(midnight(value), interval)),
     _operator("+", (INTERVAL, DATE), TIMESTAMP, lambda interval, value: plus(midnight(value), interval)),
     _operator("-", (DATE, INTERVAL), TIMESTAMP, lambda value, interval: minus(midnight(value), interval)),
+    *(
+        Function(name, (TIMESTAMPTZ, INTERVAL, *more), TIMESTAMPTZ, partial(_plus_in_zone, sign))
+        for name, sign in (("date_add", 1), ("date_subtract", -1))
+        for more in ((), (TEXT,))
+    ),
+    returning(
+        "generate_series", (TIMESTAMPTZ, TIMESTAMPTZ, INTERVAL, TEXT), (("generate_series", TIMESTAMPTZ),), _series
+    ),
+    Function("timezone", (TIMESTAMP,), TIMESTAMPTZ, to_moment),
+    Function("timezone", (TIMESTAMPTZ,), TIMESTAMP, to_local),
     Function("timezone", (INTERVAL, TIMESTAMP), TIMESTAMPTZ, _moment_in_zone),
     Function("timezone", (INTERVAL, TIMESTAMPTZ), TIMESTAMP, _local_in_zone),
 )

@@ -12,14 +12,13 @@ import re
 from bisect import bisect_left
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
-from datetime import UTC, date, datetime, time, timedelta, timezone
+from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from itertools import accumulate, pairwise
 from string import punctuation
 from typing import Any, Final, TypeAlias
 
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
-    FeatureNotSupportedError,
     InvalidDatetimeError,
     InvalidTimeZoneOffsetError,
     ProgramLimitExceededError,
@@ -30,7 +29,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item
 from mynode.values.datetimes import DAYS, MICROSECOND_DIGITS, MONTHS, rounded_to, shifted
 from mynode.values.text import shortened
-from mynode.values.time_zones import MAX_ZONE_HOURS, to_moment
+from mynode.values.time_zones import MAX_ZONE_HOURS, is_abbreviation, offset_in, to_moment, zone_named
 from mynode.values.types import DATE, TEXT, TIMESTAMPTZ
 
 _MOST_CHARS: Final = 65_536
@@ -164,7 +163,20 @@ class _Reader:
                 self._read_sign()
             self._read_number(item, ends)
         else:
-            raise FeatureNotSupportedError(f'formatting field "{item.text}" is only supported in to_char')
+            self._read_zone(item)
+
+    def _read_zone(self, item: Item) -> None:
+        """Read an offset such as `-05:30` or, for TZ, an abbreviation. A minus may have been skipped as a separator."""
+        start = self._cursor - (self._skipped > 0 and self._text[self._cursor - 1] == "-")
+        found = _ZONE.match(self._text, start)
+        if found and found[2]:
+            self.fields["zone sign"], self._cursor = -1 if found[1] == "-" else 1, found.end()
+            self.fields["zone hour"], self.fields["zone minute"] = int(found[2]), int(found[3] or 0)
+            return
+        names = (found[0][:length] for length in range(len(found[0]), 0, -1)) if found and item.pattern == "TZ" else ()
+        if (name := next(filter(is_abbreviation, names), None)) is None:
+            raise InvalidDatetimeError(f'invalid value "{self._text[self._cursor :][:2]}" for "{item.text}"')
+        self._cursor, self.fields["abbreviation"] = start + len(name), int.from_bytes(name.encode())
 
     def _check_calendar(self, pattern: str) -> None:
         kind = _BY_WEEKS if pattern in _ISO else _BY_MONTHS if pattern in _GREGORIAN else 0
@@ -343,7 +355,7 @@ def text_to_time(text: str, template: str) -> datetime:
     clock = _time_of(fields, text)
     local = datetime.combine(_date_of(fields, text), clock)
     offset = _offset_of(fields, text)
-    moment = to_moment(local) if not fields["zone sign"] else shifted(local, -offset).replace(tzinfo=UTC)
+    moment = shifted(local, -offset).replace(tzinfo=UTC) if fields["zone sign"] else to_moment(local, _zone_of(fields))
     return rounded_to(moment, fields["precision"] or MICROSECOND_DIGITS)
 
 
@@ -370,13 +382,17 @@ def read_by_template(text: str, template: str) -> date | time:
     if not patterns:
         raise InvalidDatetimeError("datetime format is not dated and not timed")
     fields = _fields_of(text, template, whole=True)
-    clock = _time_of(fields, text).replace(tzinfo=timezone(_offset_of(fields, text)) if zoned else None)
+    clock, zone = _time_of(fields, text), _zone_of(fields)
+    offset = _offset_of(fields, text) if zone is None else offset_in(zone, datetime.combine(_ANY_DAY, clock))
+    clock = clock.replace(tzinfo=timezone(offset) if zoned else None)
     if patterns <= _OF_TIME | _OF_ZONE:
         return clock
     found = _date_of(fields, text)
     return datetime.combine(found, clock) if timed else found
 
 
+_ANY_DAY: Final = date(2000, 1, 1)
+_ZONE: Final = re.compile(r"([-+]?)([0-9]{1,2})(?::([0-9]{1,2}))?|[A-Za-z]{1,10}")
 _OF_ZONE: Final = frozenset(("TZ", "TZH", "TZM", "OF"))
 _OF_TIME: Final = frozenset(
     (
@@ -427,6 +443,12 @@ def _offset_of(fields: _Fields, text: str) -> timedelta:
     if not (0 <= hours <= MAX_ZONE_HOURS and 0 <= minutes < 60):
         raise InvalidTimeZoneOffsetError(f'time zone displacement out of range: "{shortened(text)}"')
     return fields["zone sign"] * timedelta(hours=hours, minutes=minutes)
+
+
+def _zone_of(fields: _Fields) -> tzinfo | None:
+    """The time zone whose abbreviation was read. The field holds its letters as a number."""
+    letters = fields["abbreviation"]
+    return zone_named(letters.to_bytes((letters.bit_length() + 7) // 8).decode()) if letters else None
 
 
 def _year_of(fields: _Fields) -> int:

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 import hashlib
+import zlib
 from collections.abc import Callable
-from functools import cache, partial
+from functools import cache, partial, reduce
 from struct import Struct
 from typing import Any, Final
 
@@ -33,9 +34,25 @@ def character(number: int) -> str:
     return chr(number)
 
 
-def to_hexadecimal(number: int, width: int = 64) -> str:
-    """The number in hexadecimal digits; a negative one in two's complement with `width` bits."""
-    return f"{number % 2**width:x}"
+def _digits(base: str, width: int, number: int) -> str:
+    """A negative number is written in two's complement with `width` bits."""
+    return format(number % 2**width, base)
+
+
+def _crc32(value: bytes) -> int:
+    return reduce(lambda checksum, part: zlib.crc32(part, checksum), portions(value), 0)
+
+
+@cache
+def _castagnoli_table() -> list[int]:
+    return [reduce(lambda rest, _: rest >> 1 ^ 0x82F63B78 * (rest & 1), range(8), byte) for byte in range(256)]
+
+
+def _crc32c(value: bytes) -> int:
+    table, rest = _castagnoli_table(), 0xFFFF_FFFF
+    for byte in with_pauses(value):
+        rest = table[rest & 0xFF ^ byte] ^ rest >> 8
+    return rest ^ 0xFFFF_FFFF
 
 
 def substring(value: bytes, start: int, length: int | None = None) -> bytes:
@@ -110,6 +127,12 @@ ENCODINGS: Final = (
     *(Function(name, (BYTEA,), BYTEA, partial(_digest, name)) for name in ("sha224", "sha256", "sha384", "sha512")),
     Function("ascii", (TEXT,), INTEGER, lambda text: ord(text[0]) if text else 0),
     Function("chr", (INTEGER,), TEXT, character),
-    Function("to_hex", (INTEGER,), TEXT, partial(to_hexadecimal, width=32)),
-    Function("to_hex", (BIGINT,), TEXT, to_hexadecimal),
+    *(
+        Function(f"to_{name}", (type_,), TEXT, partial(_digits, base, 8 * type_.length))
+        for name, base in (("hex", "x"), ("oct", "o"), ("bin", "b"))
+        for type_ in (INTEGER, BIGINT)
+    ),
+    Function("crc32", (BYTEA,), BIGINT, _crc32),
+    Function("crc32c", (BYTEA,), BIGINT, _crc32c),
+    Function("reverse", (BYTEA,), BYTEA, lambda value: value[::-1]),
 )

@@ -20,6 +20,7 @@ from mynode.values.intervals import (
     MICROSECONDS_PER_MINUTE,
     MICROSECONDS_PER_SECOND,
     MONTHS_PER_YEAR,
+    InfiniteInterval,
     Interval,
 )
 from mynode.values.types import INTERVAL, TEXT
@@ -85,7 +86,9 @@ _FRACTIONS: Final = {"MS": 3, "US": 6, **{f"FF{digits}": digits for digits in ra
 
 
 def interval_to_text(value: Interval, template: str) -> str | None:
-    """The interval in the format of the template; NULL for an empty template."""
+    """The interval in the format of the template; NULL for an empty template or an infinite interval."""
+    if isinstance(value, InfiniteInterval):
+        return None
     fields = _fields_of(value)
     return "".join([_written(item, fields) for item in date_items(template)]) if template else None
 

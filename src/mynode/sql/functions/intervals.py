@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import math
 import operator
 from collections.abc import Callable, Sequence
 from decimal import Decimal
@@ -11,6 +12,8 @@ from typing import Final
 from mynode.base.sql_errors import DatetimeOverflowError, DivisionByZeroError
 from mynode.sql.functions.dates import ZONE_PARTS, refused, unrecognized, unsupported
 from mynode.sql.functions.function import Aggregate, Failure, Function
+from mynode.values.doubts import doubt
+from mynode.values.infinite_times import Infinite
 from mynode.values.intervals import (
     DAYS_PER_MONTH,
     MICROSECONDS_PER_DAY,
@@ -20,11 +23,15 @@ from mynode.values.intervals import (
     MONTHS_PER_YEAR,
     Interval,
     carried,
+    infinite_interval,
     multiple,
+    sign_of_sum,
 )
+from mynode.values.rules import CORRECTIONS
 from mynode.values.time_units import unit_named
 from mynode.values.types import BOOLEAN, FLOAT, INTEGER, INTERVAL, NUMERIC, TEXT
 
+_NONE: Final = Interval()
 _SECONDS_PER_DAY: Final = 86_400
 _MICROSECONDS_PER_YEAR: Final = MICROSECONDS_PER_DAY * 1_461 // 4
 """A year has 365.25 days, as `extract(epoch ...)` counts it."""
@@ -33,24 +40,36 @@ _MICROSECONDS_PER_YEAR: Final = MICROSECONDS_PER_DAY * 1_461 // 4
 
 
 def add(left: Interval, right: Interval) -> Interval:
-    return Interval(*map(operator.add, left.parts, right.parts))
+    return _plus(left, (right,))
 
 
 def subtract(left: Interval, right: Interval) -> Interval:
-    return Interval(*map(operator.sub, left.parts, right.parts))
+    if type(left) is type(right) is Interval:
+        return Interval(*map(operator.sub, left.parts, right.parts))
+    return infinite_interval(sign_of_sum((1, left), (-1, right)))
 
 
 def negate(value: Interval) -> Interval:
-    return Interval(*map(operator.neg, value.parts))
+    return subtract(_NONE, value)
+
+
+def _infinite_product(value: Interval, factor: float) -> Interval:
+    if not value or not factor or math.isnan(factor):
+        raise DatetimeOverflowError("interval out of range")
+    return infinite_interval(1 if (value > _NONE) == (factor > 0) else -1)
 
 
 def multiply(value: Interval, factor: float) -> Interval:
+    if isinstance(value, Infinite) or math.isinf(factor):
+        return _infinite_product(value, factor)
     return _scaled(value, lambda part: part * factor)
 
 
 def divide(value: Interval, divisor: float) -> Interval:
     if divisor == 0:
         raise DivisionByZeroError("division by zero")
+    if isinstance(value, Infinite):
+        return _infinite_product(value, 1 / divisor)
     return _scaled(value, lambda part: part / divisor)
 
 
@@ -135,16 +154,24 @@ _TIMES: Final = {
 }
 
 
-def extract_from_interval(field: str, value: Interval) -> Decimal:
-    """A part of an interval, such as its hours."""
+def extract_from_interval(field: str, value: Interval) -> Decimal | None:
+    """A part of an interval, such as its hours. Of an infinite one, those that repeat are NULL."""
     months, days, microseconds = value.parts
     unit = unit_named(field)
+    if isinstance(value, Infinite):
+        extract_from_interval(field, _NONE)  # It checks the unit.
+        grows = unit in ("hour", "day", "year", "decade", "century", "millennium", "epoch")
+        return Decimal("Infinity") * value.sign if grows else None
     of_year, of_minute = rest(months, MONTHS_PER_YEAR), rest(microseconds, MICROSECONDS_PER_MINUTE)
     match unit:
         case "month":
             return Decimal(of_year)
         case "quarter":
-            return Decimal(quotient(of_year, 3) + 1)
+            if months < 0:
+                doubt(CORRECTIONS)
+            return Decimal(quotient(of_year, 3) + (1 if months >= 0 else -1))
+        case "week":
+            return Decimal(quotient(days, 7))
         case "day":
             return Decimal(days)
         case "hour":
@@ -166,8 +193,20 @@ def extract_from_interval(field: str, value: Interval) -> Decimal:
     return refused(field, INTERVAL)
 
 
+def _date_part(field: str, value: Interval) -> float | None:
+    part = extract_from_interval(field, value)
+    return None if part is None else float(part)
+
+
+def _unless_infinite(change: Callable[[Interval], Interval], value: Interval) -> Interval:
+    return value if isinstance(value, Infinite) else change(value)
+
+
 def truncate_interval(field: str, value: Interval) -> Interval:
     """The interval without the units that are smaller than this one."""
+    if isinstance(value, Infinite):
+        truncate_interval(field, _NONE)  # It checks the unit.
+        return value
     months, days, microseconds = value.parts
     unit = unit_named(field)
     if unit in _MONTHS:
@@ -191,6 +230,8 @@ def _sum(total: Interval | None, values: Sequence[Interval]) -> Interval | None:
 
 
 def _plus(total: Interval, values: Sequence[Interval]) -> Interval:
+    if not {type(total), *map(type, values)} <= {Interval}:
+        return infinite_interval(sign_of_sum(*((1, each) for each in (total, *values))))
     return Interval(*map(sum, zip(total.parts, *[value.parts for value in values], strict=True)))
 
 
@@ -248,11 +289,12 @@ INTERVALS: Final = (
     _operator("*", (FLOAT, INTERVAL), INTERVAL, lambda factor, value: multiply(value, factor)),
     _operator("/", (INTERVAL, FLOAT), INTERVAL, divide),
     *(Function("make_interval", _PARTS_OF_INTERVAL[:count], INTERVAL, make_interval) for count in range(8)),
-    Function("justify_hours", (INTERVAL,), INTERVAL, justify_hours),
-    Function("justify_days", (INTERVAL,), INTERVAL, justify_days),
-    Function("justify_interval", (INTERVAL,), INTERVAL, justify_interval),
-    Function("extract", (TEXT, INTERVAL), NUMERIC, extract_from_interval),
-    Function("date_part", (TEXT, INTERVAL), FLOAT, lambda field, value: float(extract_from_interval(field, value))),
+    *(
+        Function(run.__name__, (INTERVAL,), INTERVAL, partial(_unless_infinite, run))
+        for run in (justify_hours, justify_days, justify_interval)
+    ),
+    Function("extract", (TEXT, INTERVAL), NUMERIC, extract_from_interval, nullable=True),
+    Function("date_part", (TEXT, INTERVAL), FLOAT, _date_part, nullable=True),
     Function("date_trunc", (TEXT, INTERVAL), INTERVAL, truncate_interval),
-    Function("isfinite", (INTERVAL,), BOOLEAN, lambda _: True),
+    Function("isfinite", (INTERVAL,), BOOLEAN, lambda value: not isinstance(value, Infinite)),
 )

@@ -152,20 +152,26 @@ def _without_element(document: Jsonb, index: int) -> Jsonb:
     return Jsonb(written_array(parts))
 
 
-def _without_nulls(document: Jsonb) -> Jsonb:
-    """The document without the members that are null."""
+def _without_nulls(document: Jsonb, in_arrays: bool = False) -> Jsonb:
+    """The document without the members that are null, and perhaps without such elements."""
 
     def kept(found: list[tuple[str, str]]) -> str:
         return written_object((unquoted(key), value) for key, value in found if value != "null")
 
-    return Jsonb(fold(document.text, str, written_array, kept)) if "null" in document.text else document
+    def of_array(parts: list[str]) -> str:
+        return written_array(filter("null".__ne__, parts) if in_arrays else parts)
+
+    return Jsonb(fold(document.text, str, of_array, kept)) if "null" in document.text else document
 
 
-def _without_nulls_and_spaces(document: Json) -> Json:
+def _without_nulls_and_spaces(document: Json, in_arrays: bool = False) -> Json:
     def kept(found: list[tuple[str, str]]) -> str:
         return f"{{{joined((f'{_plain(key)}:{value}' for key, value in found if value != 'null'), ',')}}}"
 
-    return Json(fold(document.text, _plain, lambda parts: f"[{joined(parts, ',')}]", kept))
+    def of_array(parts: list[str]) -> str:
+        return f"[{joined(filter('null'.__ne__, parts) if in_arrays else parts, ',')}]"
+
+    return Json(fold(document.text, _plain, of_array, kept))
 
 
 def _plain(token: str) -> str:
@@ -205,7 +211,10 @@ JSON_CHANGES: Final = (
         for name in (symbol, function)
         for failure in (Failure.AT_LIMITS if result is BOOLEAN else Failure.ANY,)
     ),
-    Function("jsonb_strip_nulls", (JSONB,), JSONB, _without_nulls),
-    Function("json_strip_nulls", (JSON,), JSON, _without_nulls_and_spaces),
+    *(
+        Function(f"{type_}_strip_nulls", (type_, *more), type_, run)
+        for type_, run in ((JSONB, _without_nulls), (JSON, _without_nulls_and_spaces))
+        for more in ((), (BOOLEAN,))
+    ),
     Function("jsonb_pretty", (JSONB,), TEXT, _pretty),
 )

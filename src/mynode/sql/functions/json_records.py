@@ -5,10 +5,11 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
 from functools import lru_cache, partial
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, InvalidTextRepresentationError
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.input_checks import input_error
 from mynode.sql.functions.json_reading import as_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Json, Jsonb
@@ -16,7 +17,8 @@ from mynode.values.json_texts import by_key, elements, kind_of
 from mynode.values.records import Record
 from mynode.values.restrictions import restriction
 from mynode.values.text import text_parser
-from mynode.values.types import JSON, JSONB, RECORD, TEXTS, SqlType, Value
+from mynode.values.types import BOOLEAN, JSON, JSONB, RECORD, TEXTS, SqlType, Value
+lazy from mynode.sql.routines import api as routines
 
 _Columns: TypeAlias = tuple[tuple[str, SqlType], ...]
 _Reader: TypeAlias = Callable[[str], Value]
@@ -56,7 +58,22 @@ def populating(row: SqlType) -> Sequence[Function]:
         )
         function = returning(many, (row, type_), ((many, row),), partial(_records, many, row.fields))
         found.append(replace(function, strict=False))
+    if row.fields:
+        found.append(Function(_VALID, (row, JSONB), BOOLEAN, partial(_is_valid, row), strict=False, takes_context=True))
     return found
+
+
+_INNER: Final = "populate_composite"
+_VALID: Final = "jsonb_populate_record_valid"
+
+
+def _is_valid(row: SqlType, context: Any, base: Record | None, document: Json | None) -> bool:
+    def populate() -> None:
+        record, restrict = _record(_VALID, row.fields, base, document), routines.restricting(row, context.catalog())
+        if record is not None and restrict is not None:
+            restrict.implementation(context, record)
+
+    return input_error(populate) is None
 
 
 def _record(name: str, columns: _Columns, base: Record | None, document: Json | None) -> Record | None:
@@ -75,8 +92,16 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
     for part in elements(document.text) if is_set else (document.text,):
         if kind_of(part) != "object":
             raise InvalidParameterValueError(f"argument of {name} must be an array of objects")
-        found = zip(map(by_key(part).get, names), readers, missing, strict=False)
-        yield Record(names, tuple([other if text is None else read(text) for text, read, other in found]))
+        found = zip(map(by_key(part).get, names), readers, missing, columns, strict=False)
+        values = [
+            other
+            if text is None
+            else _record(_INNER, type_.fields, other, Json(text))
+            if isinstance(other, Record) and text[0] == "{"
+            else read(text)
+            for text, read, other, (_, type_) in found
+        ]
+        yield Record(names, tuple(values))
 
 
 @lru_cache(1_024)
@@ -96,8 +121,8 @@ def reader(type_: SqlType) -> _Reader:
     def read(part: str) -> Value:
         if part == "null":
             return None
-        if type_.fields and part[0] == "{":
-            return _record("populate_composite", type_.fields, None, Json(part))
+        if type_.fields and part[0] != '"':
+            return _record(_INNER, type_.fields, None, Json(part))
         if type_.element is not None and part[0] != '"':
             return array_from(part, type_.element)
         value = parse(as_text(part) or "")
@@ -111,7 +136,7 @@ def array_from(part: str, element: SqlType) -> Value:
     if part[0] != "[":
         raise InvalidTextRepresentationError("expected JSON array")
     parts = list(elements(part))
-    if not any(each[0] == "[" for each in parts):
+    if not parts or parts[0][0] != "[":
         return tuple(map(reader(element), parts))
     rows = [array_from(each, element) for each in parts]
     if len({_shape(row) for row in rows}) > 1:
@@ -119,7 +144,7 @@ def array_from(part: str, element: SqlType) -> Value:
             "malformed JSON array",
             detail="Multidimensional arrays must have sub-arrays with matching dimensions.",
         )
-    return tuple(rows)
+    return tuple(rows) if rows[0] else ()
 
 
 def _shape(value: Value) -> tuple[int, ...]:

@@ -30,9 +30,7 @@ from mynode.base.sql_errors import (
     DivisionByZeroError,
     InvalidDatetimeError,
     InvalidJsonDatetimeError,
-    InvalidJsonModifierError,
     InvalidJsonSubscriptError,
-    InvalidParameterValueError,
     InvalidTextRepresentationError,
     InvalidTimeZoneOffsetError,
     JsonArrayNotFoundError,
@@ -514,10 +512,7 @@ def _as_number(item: Item, method: str, modifiers: tuple[int, ...]) -> Item:
             raise NonNumericJsonItemError(
                 "argument of jsonpath item method .decimal() is out of range for type integer"
             )
-        try:
-            type_ = type_named("NUMERIC", modifiers) or type_
-        except InvalidParameterValueError as error:
-            raise InvalidJsonModifierError(error.message) from None
+        type_ = type_named("NUMERIC", modifiers) or type_
     if number is not None:
         text = format_numeric(with_scale(number, 0) if type_ in INTEGERS else number)
     if text is None:

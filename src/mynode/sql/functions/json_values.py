@@ -22,6 +22,7 @@ from mynode.base.sql_errors import (
     DuplicateJsonKeyError,
     InvalidParameterValueError,
     NullValueNotAllowedError,
+    SqlError,
 )
 from mynode.sql.functions.arrays import gather
 from mynode.sql.functions.function import Aggregate, Failure, Function
@@ -260,13 +261,15 @@ def _without_nulls(step: Callable[..., list[Any] | None], state: list[Any] | Non
 type _Member = tuple[str, str | None]
 
 
-def _gather_pairs(members: list[_Member] | None, boxes: Sequence[tuple[Row, Row]]) -> list[_Member] | None:
+def _gather_pairs(
+    null_error: type[SqlError], members: list[_Member] | None, boxes: Sequence[tuple[Row, Row]]
+) -> list[_Member] | None:
     if not boxes:
         return members
     found = [] if members is None else members
     for (key,), (value,) in boxes:
         if key is None:
-            raise NullValueNotAllowedError("null value not allowed for object key")
+            raise null_error("null value not allowed for object key")
         found.append((_key(key), None if value is None else written(value)))
     return found
 
@@ -311,7 +314,8 @@ def _aggregates() -> Iterator[Aggregate]:
         yield with_nulls(f"{type_}_agg_strict", None, type_, None, partial(_without_nulls, step), finish)
     for (prefix, type_, make), suffix in product(_BOTH, ("", "_strict", "_unique", "_unique_strict")):
         name, in_braces = f"{prefix}_object_agg{suffix}", partial(_finish_object, make, suffix)
-        yield with_nulls(name, ANY, type_, None, _gather_pairs, in_braces, second=ANY, failure=Failure.ANY)
+        gather_pairs = partial(_gather_pairs, NullValueNotAllowedError if type_ is JSON else InvalidParameterValueError)
+        yield with_nulls(name, ANY, type_, None, gather_pairs, in_braces, second=ANY, failure=Failure.ANY)
 
 
 JSON_AGGREGATES: Final = tuple(_aggregates())

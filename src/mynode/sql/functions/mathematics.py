@@ -16,6 +16,8 @@ from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.numeric import multiply, subtract, whole_quotient
 from mynode.sql.functions.powers import check_logarithm, exponential, logarithm, natural_logarithm, power
 from mynode.values.casts import check_integer
+from mynode.values.doubts import doubt
+from mynode.values.rules import CORRECTIONS
 from mynode.values.types import FLOAT, INTEGER, NUMERIC
 
 # --- FLOAT ----------------------------------------------------------------------------------------------------------
@@ -44,6 +46,16 @@ def _logarithm(operate: Callable[[float], float]) -> Implementation:
     return checked
 
 
+def _with_poles(operate: Callable[[float], float]) -> Callable[[float], float]:
+    def at(value: float) -> float:
+        try:
+            return operate(value)
+        except ValueError:
+            raise OverflowError from None
+
+    return at
+
+
 # --- histograms -----------------------------------------------------------------------------------------------------
 
 
@@ -55,7 +67,11 @@ def _width_bucket(operand: float, low: float, high: float, count: int) -> int:
         return 0
     if (operand >= high) if low < high else (operand <= high):
         return check_integer(count + 1)
-    return int((operand - low) / (high - low) * count) + 1
+    scale = 0.5 if math.isinf(high - low) else 1.0
+    bucket = int((scale * operand - scale * low) / (scale * high - scale * low) * count) + 1
+    if bucket > count or scale != 1:
+        doubt(CORRECTIONS)
+    return min(bucket, count)
 
 
 def _width_bucket_of_numerics(operand: Decimal, low: Decimal, high: Decimal, count: int) -> int:
@@ -93,6 +109,10 @@ _FLOAT_FUNCTIONS: Final[dict[str, Implementation]] = {
     "sinh": _of_float(math.sinh),
     "cosh": _of_float(math.cosh),
     "tanh": _of_float(math.tanh),
+    "erf": math.erf,
+    "erfc": math.erfc,
+    "gamma": _of_float(_with_poles(math.gamma), underflows=True),
+    "lgamma": _of_float(_with_poles(math.lgamma)),
     "degrees": _of_float(math.degrees),
     "radians": _of_float(math.radians),
 }

@@ -15,7 +15,7 @@ from unicodedata import category, combining, normalize
 from mynode.base.limits import PORTION
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, ProgramLimitExceededError
-from mynode.values.portions import joined
+from mynode.values.portions import joined, portions
 
 _LONGEST_NAME: Final = 63
 _SHORT: Final = 128
@@ -37,6 +37,16 @@ def normalized(text: str, form: str = "NFC") -> str:
             marks = {ord(mark): normalize("NFKD" if "K" in known else "NFD", mark) for mark in _HIDDEN_MARKS}
             return joined((normalize(known, _sorted(piece.translate(marks))) for piece in _pieces(text)), "")
     raise InvalidParameterValueError(f"invalid normalization form: {form[:_LONGEST_NAME]}")
+
+
+def is_normalized(text: str, form: str = "NFC") -> bool:
+    """Whether the text has this normal form."""
+    return normalized(text, form) == text
+
+
+def is_assigned(text: str) -> bool:
+    """Whether Unicode has assigned all its code points."""
+    return text.isascii() or all("Cn" not in set(map(category, part)) for part in portions(text))
 
 
 def _pieces(text: str) -> Iterator[str]:

@@ -1,4 +1,4 @@
-"""`to_number`: reads numbers from texts, with the template patterns and rules of PostgreSQL 15.
+"""`to_number`: reads numbers from texts, with the template patterns and rules of PostgreSQL.
 
 Each digit in the template reads one digit of the text, or skips one other character. The text after the end of the
 template is ignored. So `to_number('1,234', '9999')` is 123.
@@ -6,14 +6,16 @@ template is ignored. So `to_number('1,234', '9999')` is 123.
 
 from __future__ import annotations
 
+import re
 from decimal import Decimal
+from functools import cache
 from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.number_templates import POINTS, Layout, number_layout
-from mynode.sql.functions.numeric import SIGNIFICANT_DIGITS, multiply
-from mynode.values.numeric import with_scale
+from mynode.sql.functions.number_templates import POINTS, Layout, number_layout, numeral
+from mynode.sql.functions.numeric import multiply
+from mynode.sql.functions.powers import power
 from mynode.values.restrictions import restricted_numeric
 from mynode.values.text import shortened
 from mynode.values.types import NUMERIC, TEXT
@@ -112,6 +114,19 @@ class _Reader:
         self._cursor += 1
 
 
+def _roman_number(text: str) -> Decimal:
+    """The numeral at the beginning of the text, which must be written as `to_char` writes it."""
+    found = re.match(r"\s*+([IVXLCDM]{0,15})", text, re.ASCII | re.IGNORECASE)
+    if (number := _roman_numbers().get(found[1].upper() if found else "")) is None:
+        raise InvalidTextRepresentationError("invalid Roman numeral")
+    return Decimal(number)
+
+
+@cache
+def _roman_numbers() -> dict[str, int]:
+    return {numeral(number): number for number in range(1, 4_000)}
+
+
 def text_to_number(text: str, template: str) -> Decimal | None:
     """The number in the text; NULL for an empty template.
 
@@ -121,9 +136,10 @@ def text_to_number(text: str, template: str) -> Decimal | None:
     if not template:
         return None
     layout = number_layout(template)
-    for pattern in ("EEEE", "RN"):
-        if pattern in layout.found:
-            raise FeatureNotSupportedError(f'"{pattern}" not supported for input')
+    if "EEEE" in layout.found:
+        raise FeatureNotSupportedError('"EEEE" not supported for input')
+    if "RN" in layout.found:
+        return _roman_number(text)
     reader = _Reader(text, layout)
     reader.read()
     digits = reader.digits.removesuffix(".")
@@ -133,7 +149,7 @@ def text_to_number(text: str, template: str) -> Decimal | None:
     number = restricted_numeric(Decimal(reader.sign + digits), precision, reader.decimals)
     if "V" not in layout.found:
         return number
-    return multiply(number, with_scale(Decimal(1).scaleb(-layout.shift), SIGNIFICANT_DIGITS))
+    return multiply(number, power(Decimal(10), Decimal(-layout.shift)))
 
 
 FUNCTIONS: Final = (Function("to_number", (TEXT, TEXT), NUMERIC, text_to_number, nullable=True),)

@@ -16,9 +16,7 @@ from functools import lru_cache
 from typing import Final
 
 from mynode.base.sql_errors import (
-    FeatureNotSupportedError,
     InvalidTextRepresentationError,
-    NumericOutOfRangeError,
     SqlSyntaxError,
 )
 from mynode.sql.functions.function import Function
@@ -300,11 +298,8 @@ class _Writer:
 def numeric_to_text(value: Decimal, template: str) -> str:
     layout = number_layout(template)
     if "RN" in layout.found:
-        if not value.is_finite():
-            raise FeatureNotSupportedError(f"cannot convert {value} to {INTEGER}")
-        if abs(value) > _MAX_INT4:
-            raise NumericOutOfRangeError(f"{INTEGER} out of range")
-        return _Writer(layout, _numeral(int(with_scale(value, 0))), "").written()
+        whole = int(with_scale(value, 0)) if value.is_finite() and abs(value) <= _MAX_INT4 else 0
+        return _Writer(layout, numeral(whole), "").written()
     if "EEEE" in layout.found:
         return _scientific(value, layout)
     shifted = multiply(value, Decimal(10**layout.shift)) if layout.shift else value
@@ -322,7 +317,7 @@ def float_to_text(value: float, template: str) -> str:
     """`to_char` for a float. As in PostgreSQL, at most 15 digits are written."""
     layout = number_layout(template)
     if "RN" in layout.found:
-        return _Writer(layout, _numeral(round(value) if math.isfinite(value) else 0), "").written()
+        return _Writer(layout, numeral(round(value) if math.isfinite(value) else 0), "").written()
     if "EEEE" in layout.found:
         return f"{value: .{layout.decimals}e}" if math.isfinite(value) else _no_number(layout)
     shifted = value * float(f"1e{layout.shift}") if layout.shift else value
@@ -372,7 +367,7 @@ def _no_number(layout: Layout) -> str:
     return f" {'#' * layout.whole_digits}.{'#' * (layout.decimals + 4)}"
 
 
-def _numeral(number: int) -> str:
+def numeral(number: int) -> str:
     """The number as a Roman numeral, or `###############` if it has none."""
     if not 0 < number < 4000:
         return "#" * _LONGEST_NUMERAL

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import InvalidEscapeSequenceError, ProgramLimitExcee
 from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.strings import replace
 from mynode.values.portions import change, find, lower, portions, split
-from mynode.values.types import BOOLEAN, TEXT
+from mynode.values.types import BOOLEAN, BYTEA, TEXT
 
 _KEPT: Final = 256
 _KEPT_RUNS: Final = 2_048
@@ -246,7 +246,12 @@ def _operator(symbol: str) -> Function:
     return Function(symbol, (TEXT, TEXT), BOOLEAN, run, is_operator=True, failure=Failure.BY_LIKE_PATTERN)
 
 
+def _like_bytes(*parts: bytes) -> bool:
+    return like(*(part.decode("latin-1") for part in parts))
+
+
 PATTERNS: Final = (
+    Function("like", (BYTEA, BYTEA, BYTEA), BOOLEAN, _like_bytes),
     *map(_operator, ("~~", "~~*", "!~~", "!~~*")),
     Function("like", (TEXT, TEXT, TEXT), BOOLEAN, like, failure=Failure.BY_LIKE_PATTERN),
     Function("ilike", (TEXT, TEXT, TEXT), BOOLEAN, ilike, failure=Failure.BY_LIKE_PATTERN),

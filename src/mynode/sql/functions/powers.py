@@ -1,7 +1,7 @@
 """Logarithms and powers of NUMERIC, with as many digits as in PostgreSQL.
 
 Results have at least 16 significant digits, at least the scale of the operands, and at most 1,000 digits after the
-point (see `numeric_exp` and `power_var` in `numeric.c` of PostgreSQL 15). So results have at most a few thousand
+point (see `numeric_exp` and `power_var` in `numeric.c` of PostgreSQL 18). So results have at most a few thousand
 digits, which also bounds the time for computing them.
 """
 
@@ -15,6 +15,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidArgumentForLogarithmError, InvalidArgumentForPowerError
 from mynode.sql.functions import transcendental
 from mynode.sql.functions.numeric import SIGNIFICANT_DIGITS, bounded_scale, divide
+from mynode.values.doubts import doubt
 from mynode.values.numeric import (
     EXACT,
     INFINITY,
@@ -25,6 +26,7 @@ from mynode.values.numeric import (
     with_digits,
     with_scale,
 )
+from mynode.values.rules import CORRECTIONS
 
 _GUARD_DIGITS: Final = 10
 _LOG10_E: Final = 0.434294481903252
@@ -100,7 +102,7 @@ def power(base: Decimal, exponent: Decimal) -> Decimal:
     _check_power(base, exponent)
     is_whole = _is_whole(exponent)
     if is_whole and exponent.copy_abs() <= _MAX_INT4:
-        return _whole_power(base, int(exponent), bounded_scale(SIGNIFICANT_DIGITS, base))
+        return _whole_power(base, exponent)
     if not base:
         return with_scale(base, SIGNIFICANT_DIGITS)
     result = _fractional_power(base.copy_abs(), exponent)
@@ -135,17 +137,16 @@ def _fractional_power(base: Decimal, exponent: Decimal) -> Decimal:
     return _exponential(product, base, exponent)
 
 
-def _whole_power(base: Decimal, exponent: int, scale: int) -> Decimal:
-    """base ** exponent by repeated squaring: a ** 5 is a ** 4 * a. It uses only as many digits as the result needs."""
-    if exponent == 0:
-        return with_scale(Decimal(1), scale)
-    if not base:
-        return with_scale(base, scale)
-    weight = exponent * (math.log10(base.copy_abs().scaleb(-base.adjusted(), EXACT)) + base.adjusted())
+def _whole_power(base: Decimal, whole: Decimal) -> Decimal:
+    """base ** whole by repeated squaring: a ** 5 is a ** 4 * a. It uses only as many digits as the result needs."""
+    doubt(CORRECTIONS)
+    exponent = int(whole)
+    weight = exponent * (math.log10(base.copy_abs().scaleb(-base.adjusted(), EXACT)) + base.adjusted()) if base else 0
     if weight > MAX_WHOLE_DIGITS + 1:
         raise overflow()
-    if weight + 1 < -scale:
-        return with_scale(Decimal(0), scale)
+    scale = bounded_scale(SIGNIFICANT_DIGITS - int(weight), base, whole)
+    if exponent == 0 or not base or weight + 1 < -scale:
+        return with_scale(Decimal(exponent == 0), scale)
     context = with_digits(int(max(weight, 0)) + scale + 2 * _GUARD_DIGITS, ROUND_HALF_EVEN)
     result, square, rest = Decimal(1), context.plus(base), abs(exponent)
     while rest:

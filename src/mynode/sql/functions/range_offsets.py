@@ -50,10 +50,15 @@ class RangeOffset(Frozen):
     plus: Callable[[Any, Any], Any]
 
 
+def _infinite_limit(sign: int, value: object, offset: Interval) -> float:
+    """An infinite offset reaches the end, even from an infinite value."""
+    return inf * (value.sign if isinstance(value, Infinite) and not isinstance(offset, Infinite) else sign)
+
+
 def _moved_on_calendar(sign: int, value: date, offset: Interval) -> float:
     """The time before or after an interval, in microseconds. Outside the calendar, it can be infinite."""
-    if isinstance(value, Infinite):
-        return value.sign * inf
+    if isinstance(offset, Infinite) or isinstance(value, Infinite):
+        return _infinite_limit(sign, value, offset)
     start = value if isinstance(value, datetime) else midnight(value)
     months, days, microseconds = offset.parts
     if not months and (not days or start.tzinfo is None):
@@ -70,7 +75,9 @@ def _moved_on_clock(sign: int, value: time, offset: Interval) -> tuple[int, time
     return (since_midnight(value) - zone) // MICROSECOND + sign * offset.parts[2], -zone
 
 
-def _moved_interval(sign: int, value: Interval, offset: Interval) -> int:
+def _moved_interval(sign: int, value: Interval, offset: Interval) -> float:
+    if isinstance(offset, Infinite) or isinstance(value, Infinite):
+        return _infinite_limit(sign, value, offset)
     return value // MICROSECOND + sign * (offset // MICROSECOND)
 
 

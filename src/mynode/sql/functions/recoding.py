@@ -5,6 +5,7 @@ from __future__ import annotations
 import base64
 import codecs
 from typing import Final
+from unicodedata import unidata_version
 
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -13,12 +14,12 @@ from mynode.base.sql_errors import (
     UntranslatableCharacterError,
 )
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.normal_forms import normalized
+from mynode.sql.functions.normal_forms import is_assigned, is_normalized, normalized
 from mynode.sql.syntax.escapes import unescape_unicode
 from mynode.values.binary import escaped, from_escaped, from_hexadecimal
 from mynode.values.portions import joined, portions
 from mynode.values.text import check_text, shortened
-from mynode.values.types import BYTEA, TEXT
+from mynode.values.types import BOOLEAN, BYTEA, TEXT
 
 _LONGEST_NAME: Final = 63
 _LINE_BYTES: Final = 57
@@ -128,5 +129,8 @@ FUNCTIONS: Final = (
     Function("convert_to", (TEXT, TEXT), BYTEA, convert_to),
     Function("normalize", (TEXT,), TEXT, normalized),
     Function("normalize", (TEXT, TEXT), TEXT, normalized),
+    *(Function("is_normalized", (TEXT,) * count, BOOLEAN, is_normalized) for count in (1, 2)),
+    Function("unicode_assigned", (TEXT,), BOOLEAN, is_assigned),
+    Function("unicode_version", (), TEXT, lambda: unidata_version.removesuffix(".0")),
     Function("unistr", (TEXT,), TEXT, unescaped),
 )

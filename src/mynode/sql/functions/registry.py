@@ -39,6 +39,7 @@ from mynode.sql.functions import (
     date_templates,
     hashes,
     identifiers,
+    input_checks,
     interval_templates,
     introspection,
     json_path_changes,
@@ -47,6 +48,7 @@ from mynode.sql.functions import (
     mathematics,
     number_reading,
     number_templates,
+    random_values,
     ranges,
     recoding,
     regular_expressions,
@@ -54,7 +56,7 @@ from mynode.sql.functions import (
 )
 from mynode.sql.functions.additions import BUILT_IN, added_functions, installed, is_added, owners
 from mynode.sql.functions.aggregates import AGGREGATES as _AGGREGATES_OF_VALUES
-from mynode.sql.functions.aggregates import ORDERED_SETS, extreme_of
+from mynode.sql.functions.aggregates import ORDERED_SETS, any_value_of, extreme_of
 from mynode.sql.functions.arithmetic import ARITHMETIC
 from mynode.sql.functions.arrays import ARRAY_AGGREGATES, ARRAY_FUNCTIONS, array_agg_of, functions_for
 from mynode.sql.functions.backends import BACKENDS
@@ -176,7 +178,9 @@ _BUILT_IN_FUNCTIONS: Final = (
     *mathematics.FUNCTIONS,
     *number_reading.FUNCTIONS,
     *number_templates.FUNCTIONS,
+    *random_values.FUNCTIONS,
     *recoding.FUNCTIONS,
+    *input_checks.FUNCTIONS,
     *regular_expressions.FUNCTIONS,
     *trigonometry.FUNCTIONS,
 )
@@ -189,8 +193,10 @@ _BOUND_SPECIALLY: Final = ("pg_typeof", "pg_collation_for")
 _CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
-_OF_SQL_JSON: Final = frozenset(("json_arrayagg", "json_objectagg"))
-_AGGREGATE_NAMES: Final = ORDERED_SETS | _RANGE_AGGREGATES | _OF_SQL_JSON | {aggregate.name for aggregate in AGGREGATES}
+_MADE_ON_DEMAND: Final = frozenset(("any_value", "json_arrayagg", "json_objectagg"))
+_AGGREGATE_NAMES: Final = (
+    ORDERED_SETS | _RANGE_AGGREGATES | _MADE_ON_DEMAND | {aggregate.name for aggregate in AGGREGATES}
+)
 _OF_PAIRS: Final = frozenset(aggregate.name for aggregate in AGGREGATES if aggregate.second is not None)
 
 
@@ -284,6 +290,12 @@ def is_function(name: str, schema: str | None = None) -> bool:
     return (schema is None and (name in _FUNCTIONS or name in RANGE_NAMES)) or is_added(name, schema)
 
 
+def takes_one(name: str) -> bool:
+    """Whether a function with the name of a type can take one argument. Otherwise such a call is a cast."""
+    functions = (*_FUNCTIONS.get(name, ()), *added_functions(name, (None,)))
+    return name in RANGE_NAMES or any(len(each.parameters) == 1 for each in functions)
+
+
 def is_aggregate(name: str) -> bool:
     return name in _AGGREGATE_NAMES
 
@@ -298,6 +310,8 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
     candidates = [aggregate for aggregate in AGGREGATES if aggregate.name == name]
     fitting = [aggregate for aggregate in candidates if aggregate.parameter is None or _takes(aggregate, arguments)]
     given = arguments[0] if arguments else None
+    if name == "any_value" and given is not None:
+        return any_value_of(TEXT if given is UNKNOWN else given)
     if name == "array_agg" and given is not None and (given.fields or given.labels or is_extended_type(given)):
         return array_agg_of(given)
     if given is not None and (single := range_within(given)) is not None and len(arguments) == 1:
@@ -305,7 +319,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return ranges.aggregate_of(name, given, single)
         if name == "array_agg" and given.element is None:
             return array_agg_of(given)
-    if name in ("min", "max") and given is not None and (given.labels or _is_own_array(given)):
+    if name in ("min", "max") and given is not None and (given.labels or _is_own_structure(given)):
         return extreme_of(name, given)
     if name in ("min", "max") and given is not None and (is_folded(given) or given in (XID8, MACADDR8)):
         return replace(resolve_aggregate(name, (UUID,), position), parameter=given, result=given)
@@ -317,9 +331,11 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
     raise UndefinedFunctionError(f"function {call} does not exist", position=position, hint=_hint(name))
 
 
-def _is_own_array(type_: SqlType) -> bool:
+def _is_own_structure(type_: SqlType) -> bool:
     element = type_.element
-    is_own = element is not None and (is_folded(element) or bool(element.labels or element.fields))
+    is_own = bool(type_.fields) or (
+        element is not None and (is_folded(element) or bool(element.labels or element.fields))
+    )
     return is_own and is_comparable(type_)
 
 

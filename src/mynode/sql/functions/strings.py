@@ -131,6 +131,15 @@ def capitalize(text: str) -> str:
     return "".join(output)
 
 
+def casefold(text: str) -> str:
+    """Unicode's simple case folding, which keeps the number of characters."""
+    return change(text, lambda part: part.lower() if part.isascii() else "".join(map(_folded, part)), "")
+
+
+def _folded(character: str) -> str:
+    return next(each for each in (character.casefold(), character.lower(), character) if len(each) == 1)
+
+
 def _capitalized(text: str) -> str:
     changed = "".join(map(str.capitalize, _WORD_START.split(text.replace("Σ", "σ"))))
     if len(changed) == len(text) and (text.isascii() or not newly_cased().search(text)):
@@ -164,6 +173,7 @@ STRINGS: Final = (
     Function("octet_length", (TEXT,), INTEGER, octet_length),
     Function("bit_length", (TEXT,), INTEGER, lambda text: 8 * octet_length(text)),
     Function("lower", (TEXT,), TEXT, lower, failure=Failure.AT_LIMITS),
+    Function("casefold", (TEXT,), TEXT, casefold, failure=Failure.AT_LIMITS),
     Function("upper", (TEXT,), TEXT, upper, failure=Failure.AT_LIMITS),
     Function("substr", (TEXT, INTEGER), TEXT, substring_from),
     Function("substr", (TEXT, INTEGER, INTEGER), TEXT, substring),
@@ -187,4 +197,5 @@ STRINGS: Final = (
     Function("reverse", (TEXT,), TEXT, reverse),
     Function("strpos", (TEXT, TEXT), INTEGER, position),
     Function("starts_with", (TEXT, TEXT), BOOLEAN, str.startswith, failure=Failure.NEVER),
+    Function("^@", (TEXT, TEXT), BOOLEAN, str.startswith, is_operator=True, failure=Failure.NEVER),
 )

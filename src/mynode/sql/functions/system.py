@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import uuid
 from collections.abc import Callable
 from contextlib import AbstractContextManager
 from dataclasses import dataclass
@@ -27,7 +26,7 @@ from mynode.sql.functions.backends import SessionBackend
 from mynode.sql.functions.catalog import CatalogContext
 from mynode.sql.functions.function import Failure, Function
 from mynode.values.time_zones import session_zone, to_local
-from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, UUID, Row
+from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, TEXT, TIMESTAMP, TIMESTAMPTZ, Row
 
 _READ_ONLY: Final = "transaction_read_only"
 
@@ -148,10 +147,6 @@ def _trigger_depth(context: SystemContext) -> int:
 
 def _random(context: SystemContext) -> float:
     return context.random.random()
-
-
-def _random_uuid(context: SystemContext) -> uuid.UUID:
-    return uuid.UUID(int=context.random.getrandbits(128), version=4)
 
 
 def _now(context: SystemContext) -> datetime:
@@ -313,7 +308,6 @@ SYSTEM: Final = (
     Function("pg_trigger_depth", (), INTEGER, _trigger_depth, takes_context=True),
     Function("timeofday", (), TEXT, _time_of_day, takes_context=True, volatile=True),
     Function("random", (), FLOAT, _random, takes_context=True, volatile=True),
-    Function("gen_random_uuid", (), UUID, _random_uuid, takes_context=True, volatile=True),
     *(
         Function(name, (), TIMESTAMPTZ, _now, takes_context=True, failure=Failure.NEVER)
         for name in ("now", "current_timestamp", "transaction_timestamp")

@@ -24,9 +24,9 @@ from mynode.values.datetimes import (
     since_midnight,
     with_offset,
 )
-from mynode.values.intervals import Interval
+from mynode.values.intervals import InfiniteInterval, Interval
 from mynode.values.time_units import unit_named
-from mynode.values.time_zones import MAX_ZONE_HOURS, offset_in, to_local, zone_named
+from mynode.values.time_zones import MAX_ZONE_HOURS, offset_at, offset_in, to_local, to_moment, zone_named
 from mynode.values.types import (
     BOOLEAN,
     DATE,
@@ -42,14 +42,16 @@ from mynode.values.types import (
 )
 
 
-def time_plus(value: time, interval: Interval) -> time:
+def time_plus(value: time, interval: Interval, sign: int = 1) -> time:
     """Add an interval to a time of day, ignoring the interval's days and months."""
-    moved = after_midnight(since_midnight(value) + interval.parts[2] * MICROSECOND)
+    if isinstance(interval, InfiniteInterval):
+        raise DatetimeOverflowError("cannot add infinite interval to time")
+    moved = after_midnight(since_midnight(value) + sign * interval.parts[2] * MICROSECOND)
     return with_offset(moved, value.offset) if isinstance(value, ZonedTime) else moved
 
 
 def time_minus(value: time, interval: Interval) -> time:
-    return time_plus(value, Interval(0, 0, -interval.parts[2]))
+    return time_plus(value, interval, -1)
 
 
 def time_difference(left: time, right: time) -> Interval:
@@ -96,6 +98,10 @@ def _at_zone(context: Any, zone: str, value: ZonedTime) -> ZonedTime:
     """What clocks in this zone show, using today's offset."""
     found = zone_named(zone)
     return _at_offset(value, offset_in(found, to_local(context.now, found)))
+
+
+def _at_session_zone(context: Any, value: ZonedTime) -> ZonedTime:
+    return _at_offset(value, offset_at(context.now))
 
 
 def _at_interval(zone: Interval, value: ZonedTime) -> ZonedTime:
@@ -173,6 +179,10 @@ TIMES: Final = (
     _operator("-", (TIME, TIME), INTERVAL, time_difference),
     Function("make_time", (INTEGER, INTEGER, FLOAT), TIME, make_time),
     Function("timezone", (TEXT, TIMETZ), TIMETZ, _at_zone, takes_context=True),
+    Function("timezone", (TIMETZ,), TIMETZ, _at_session_zone, takes_context=True),
+    Function("timestamp", (DATE, TIME), TIMESTAMP, lambda day, value: _on_day(value, day)),
+    Function("timestamptz", (DATE, TIMETZ), TIMESTAMPTZ, lambda day, value: _on_day(value, day)),
+    Function("timestamptz", (DATE, TIME), TIMESTAMPTZ, lambda day, value: to_moment(_on_day(value, day))),
     Function("timezone", (INTERVAL, TIMETZ), TIMETZ, _at_interval),
     Function("current_time", (), TIMETZ, _current_time, takes_context=True),
     Function("localtime", (), TIME, _local_time, takes_context=True),

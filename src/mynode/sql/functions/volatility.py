@@ -40,8 +40,9 @@ def is_immutable(function: Function) -> bool:
     if any(map(range_within, used)):
         return not is_cast or used.isdisjoint(TEXTS)
     if TIMESTAMPTZ in used:  # it depends on the session's time zone, unless a zone is given or none is needed
-        needs_zone = is_cast or name == "age" or set(function.parameters) not in ({TIMESTAMPTZ}, {FLOAT})
-        return name in ("timezone", "date_bin") or not needs_zone
+        needs_zone = is_cast or name in ("age", "timezone") or set(function.parameters) not in ({TIMESTAMPTZ}, {FLOAT})
+        has_zone = (name, len(function.parameters)) in (("timezone", 2), ("date_add", 3), ("date_subtract", 3))
+        return has_zone or name in ("date_bin", "uuid_extract_timestamp") or not needs_zone
     if is_cast:
         from_or_to_text = not used.isdisjoint(TEXTS) and any(type_.category in _TIMES for type_ in used)
         return not from_or_to_text and used != {TIME, TIMETZ}

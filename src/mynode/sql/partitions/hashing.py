@@ -102,7 +102,7 @@ def _hash(value: Value, type_: SqlType, is_older: bool = False) -> int:
             return _SEED if value == 0 else _of_bytes(_NAN if value != value else struct.pack("<d", value))
         case Decimal():
             return _of_numeric(value)
-        case Infinite():
+        case Infinite() if not isinstance(value, Interval):
             return _of_integer(extreme(value, 64 if isinstance(value, datetime) else 32))
         case datetime():
             return _of_integer(microseconds_of(value) - microseconds_of(_EPOCH))

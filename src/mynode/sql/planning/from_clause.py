@@ -14,6 +14,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
 from itertools import count, repeat
+from typing import Final
 
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import MAX_JOINED_TABLES
@@ -73,6 +74,8 @@ lazy from mynode.sql.routines import api as routines
 
 type Members = Sequence[tuple[object, Use | None]]
 """As in `Notes.members`."""
+
+_UNNAMED: Final = "unnamed_subquery"
 
 
 class Rows(Frozen):
@@ -167,7 +170,7 @@ class FromPlanner:
             case ast.NamedTable():
                 return self._named(reference)
             case ast.DerivedTable():
-                name = reference.alias or "unnamed_subquery"
+                name = reference.alias or _UNNAMED
                 query = with_clauses(reference.query, clauses_for(self._locking, name))
                 if not reference.lateral:
                     return _called(self._plan_query(query), name, reference)
@@ -515,7 +518,7 @@ def called(columns: Sequence[PlanColumn], name: str, names: Sequence[ast.Identif
 
 def side_by_side(left: Scope, right: Scope, position: int) -> Scope:
     """The columns of both scopes. Raises `DuplicateAliasError` if they have a table name in common."""
-    names = {source.name: source.qualified for source in left.sources}
+    names = {source.name: source.qualified for source in left.sources if source.name != _UNNAMED}
     for source in right.sources:
         if source.name in names and (source.qualified is None or source.qualified == names[source.name]):
             raise DuplicateAliasError(f'table name "{source.name}" specified more than once', position=position)

@@ -5,6 +5,7 @@ from mynode.sql.routines.aggregates import bind_aggregate as bind_aggregate
 from mynode.sql.routines.aggregates import names_aggregate as names_aggregate
 from mynode.sql.routines.bound_bodies import bind_body as bind_body
 from mynode.sql.routines.built_ins import is_in_postgresql as is_in_postgresql
+from mynode.sql.routines.built_ins import parameter_names as parameter_names
 from mynode.sql.routines.catalog_tables import FILLINGS as FILLINGS
 from mynode.sql.routines.catalog_tables import described as described
 from mynode.sql.routines.catalog_tables import is_visible_routine as is_visible_routine
@@ -12,7 +13,9 @@ from mynode.sql.routines.catalog_tables import routine_oid as routine_oid
 from mynode.sql.routines.changes import change as change
 from mynode.sql.routines.changes import writers as writers
 from mynode.sql.routines.data_types import checking_elements as checking_elements
+from mynode.sql.routines.data_types import read_as as read_as
 from mynode.sql.routines.data_types import restricting as restricting
+from mynode.sql.routines.data_types import type_in_text as type_in_text
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant
 from mynode.sql.routines.dependents import with_dependents as with_dependents
 from mynode.sql.routines.indexed import binding_index as binding_index

@@ -56,6 +56,12 @@ def is_in_postgresql(name: str) -> bool:
     return any(owner == INTERNAL or current_additions().extension(owner) for owner, *_ in _lines().get(name, ()))
 
 
+def parameter_names(name: str) -> list[tuple[str, ...]]:
+    """The names of the parameters, for each function of this name that has any."""
+    signatures = (each for _, *signatures in _lines().get(name, ()) for each in signatures if ":" in each)
+    return [tuple(parameter.name for parameter in _parameters(each)) for each in signatures]
+
+
 def searched(schema: str | None) -> list[str]:
     """The schemas in which a function or an operator is looked up."""
     return list(dict.fromkeys(filterfalse(is_temporary, full_path()))) if schema is None else [real_schema(schema)]

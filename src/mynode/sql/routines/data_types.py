@@ -17,7 +17,6 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
-    SqlError,
     UndefinedColumnError,
     UndefinedTableError,
     UndefinedTypeError,
@@ -54,6 +53,11 @@ from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function
 from mynode.sql.plan.expressions import ColumnValue, Expression
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.parser.cursor import Cursor
+from mynode.sql.syntax.parser.expressions import parse_expression
+from mynode.sql.syntax.parser.names import parse_type
+from mynode.sql.syntax.parser.queries import parse_query
+from mynode.sql.syntax.tokens import END
 from mynode.values.arrays import change_elements, elements
 from mynode.values.casts import CastLevel
 from mynode.values.padding import has_chars
@@ -227,9 +231,18 @@ def read_as(whole: SqlType, text: str, context: ExecutionContext) -> Value:
     return kept_type(whole, context).convert(value, whole.base, context)
 
 
-def is_about_input(error: SqlError) -> bool:
-    """Whether `read_as` raises it for a text that is no value of the type, rather than because it could not go on."""
-    return error.sqlstate[:2] in ("22", "23", "42", "3F") or error.sqlstate == "54000"
+def type_in_text(text: str, context: ExecutionContext) -> SqlType:
+    """The whole type with a name such as `varchar(20)`. Raises `SqlError`."""
+    catalog = context.catalog()
+    key = (type_in_text, text, search_path())
+    found: SqlType | None = plans_of(catalog).get(key)
+    if found is None:
+        cursor = Cursor(text, parse_query, parse_expression)
+        name = parse_type(cursor)
+        cursor.expect(END)
+        use_types(catalog)
+        plans_of(catalog).put(key, len(text), found := whole_of(resolve_type(name), domain_named(name)))
+    return found
 
 
 def _of_whole(whole: SqlType) -> DataType:

@@ -17,9 +17,9 @@ from mynode.base.sql_errors import (
     SeveralJsonItemsError,
     SqlError,
 )
+from mynode.sql.functions.input_checks import is_about_input
 from mynode.sql.functions.json_queries import item_text, path_exists, path_items
 from mynode.sql.functions.json_searches import SUPPRESSED, Item, Search
-from mynode.sql.routines.data_types import is_about_input
 from mynode.sql.sql_json.results import Result
 from mynode.values.documents import Json
 from mynode.values.json_texts import unquoted, written_array

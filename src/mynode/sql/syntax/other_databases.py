@@ -16,7 +16,6 @@ _FUNCTIONS: Final = {
     "charindex": "strpos(text, part)",
     "curdate": "current_date",
     "curtime": "now()",
-    "date_add": "date + days",
     "date_format": "to_char(time, template)",
     "date_sub": "date - days",
     "dateadd": "date + days",

@@ -131,7 +131,7 @@ _PATTERNS: Final = [
     (rf"[uU]&{_PLAIN_STRING}'{_UNICODE_TAIL}", _UNICODE_STRING_KIND),
     (rf'[uU]&{_QUOTED_NAME}"{_UNICODE_TAIL}', _UNICODE_NAME_KIND),
     (rf"{_PLAIN_STRING}(?>(?:{_CONTINUATION}(?:[^']++|'')*+)*)'", _PLAIN_STRING_KIND),
-    (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
+    (r"0[xXoObB]\w*+|(?:[0-9]\w*+(?:\.(?!\.)\w*+)?|\.[0-9]\w*+)(?:(?<=[eE])[+-]\w++)?", _OTHER_NUMBER_KIND),
     (_LINE_COMMENT, _COMMENT_KIND),
     (
         rf"(?!(?:==|{_OPERATOR})(?!{_OPERATOR_PART})){_OPERATOR_PART}+[*<>=^&|](?!{_OPERATOR_PART})|\^@",

@@ -11,7 +11,7 @@ import pytest
 
 from mynode.base.errors import IndexNotRebuiltError, NoQuorumError
 from mynode.base.sql_errors import SqlError
-from mynode.mvcc.cluster_version import OLDER_MEMBERS
+from mynode.base.versions import OLDER_MEMBERS
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.index_check import check_indexes

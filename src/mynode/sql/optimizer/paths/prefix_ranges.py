@@ -78,7 +78,7 @@ _BOUNDS: Final = {
     "like": _bounds("like", 2, _like_prefix),
     "~": _bounds("regexp", 1, _regexp_prefix),
     "similar to": _bounds("similar", 2, _similar_prefix),
-    "starts_with": _bounds("text", 1, _text_prefix),
+    **dict.fromkeys(("starts_with", "^@"), _bounds("text", 1, _text_prefix)),
 }
 
 

@@ -342,7 +342,7 @@ def _parse_into(cursor: Cursor, select_position: int) -> None:
     if cursor.into is not None:
         raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=cursor.token.position)
     cursor.advance()
-    has_kind = cursor.following.symbol == "TABLE" or cursor.following.symbol == IDENTIFIER
+    has_kind = cursor.symbol != "TABLE" and cursor.following.symbol in ("TABLE", IDENTIFIER)
     is_temporary = has_kind and cursor.expect_word("TEMP", "TEMPORARY", "UNLOGGED") != "UNLOGGED"
     cursor.accept("TABLE")
     table = parse_table(cursor)
