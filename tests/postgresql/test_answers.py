@@ -1,4 +1,4 @@
-"""Expressions answer what PostgreSQL 15 answers, as it is stored in `tests/postgresql/*.txt`; `ask.py` makes more."""
+"""Expressions answer what PostgreSQL 18 answers, as it is stored in `tests/postgresql/*.txt`; `ask.py` makes more."""
 
 from __future__ import annotations
 

@@ -64,5 +64,5 @@ def test_the_index_names_every_page() -> None:
 
 
 def test_the_reserved_words_are_those_of_the_parser() -> None:
-    listed = (DOCS / "sql/syntax.md").read_text().split("<!-- reserved words")[1]
+    listed = (DOCS / "sql/syntax.md").read_text().split("<!-- reserved words")[1].split("\n\n")[0]
     assert set(re.findall("`([A-Z_]+)`", listed)) == RESERVED | FUNCTION_ONLY

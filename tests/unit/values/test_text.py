@@ -49,7 +49,7 @@ def test_what_is_read(text: str, target: SqlType, value: object) -> None:
 @pytest.mark.parametrize(
     ("text", "target"),
     [
-        *((text, INTEGER) for text in ("", "-", "1.0", "1e3", "0x10", "1_000", "٣", "1 2")),
+        *((text, INTEGER) for text in ("", "-", "1.0", "1e3", "0x", "1__000", "٣", "1 2")),
         *((text, FLOAT) for text in ("", ".", "e5", "1e", "1_0.0", "--inf", "infinit", "nan1", "0x1p3")),
         *((text, BOOLEAN) for text in ("", "o", "2", "tru e", "yess")),
     ],

@@ -92,9 +92,11 @@ _NOT_TOGETHER: Final = {
     "V": (".", "D"),
     "9": ("PR",),
     "0": ("PR",),
+    "RN": ("RN",),
     "EEEE": ("EEEE", "FM", "S", "PR", "MI", "PL", "SG", "RN", "V", "B"),
 }
 """For each pattern, the patterns that must not precede it."""
+_NOT_WITH_NUMERALS: Final = frozenset((".", "B", "D", "MI", "PL", "PR", "S", "SG", "V"))
 
 
 def _laid_out(items: tuple[Item, ...]) -> Layout:
@@ -130,6 +132,8 @@ def _laid_out(items: tuple[Item, ...]) -> Layout:
             case "S" if not layout.has_point:
                 layout.sign_first, layout.digits_before_sign = True, layout.whole_digits
         layout.found |= {pattern}
+    if "RN" in layout.found and (layout.first_zero is not None or layout.found & _NOT_WITH_NUMERALS):
+        raise SqlSyntaxError('"RN" is incompatible with other formats')
     return layout
 
 

@@ -96,7 +96,8 @@ def test_the_version_of_the_stemmers_is_that_of_the_library():
     ("definition", "subjects"),
     [
         ("(lower(a)) WHERE c = 'x' AND substring(a, 2) > '' AND r * 2 > 1", ""),
-        ("((at AT TIME ZONE 'UTC'), (at AT TIME ZONE INTERVAL '1 hour'), (n ^ 2))", ""),
+        ("((at AT TIME ZONE 'UTC'), (at AT TIME ZONE INTERVAL '1 hour'), (n * 2))", ""),
+        ("((n ^ 2))", rules.CORRECTIONS),
         ("((at AT TIME ZONE 'europe/oslo'))", "time zones: Europe/Oslo"),
         ("((at AT TIME ZONE a))", "time zones"),
         ("(a) WHERE a SIMILAR TO 'x'", "Unicode,regular expressions"),
