@@ -424,6 +424,10 @@ class RestrictViolationError(ForeignKeyViolationError):
     sqlstate = "23001"
 
 
+class InvalidColumnDefinitionError(SqlError):
+    sqlstate = "42611"
+
+
 class InvalidForeignKeyError(SqlError):
     sqlstate = "42830"
 

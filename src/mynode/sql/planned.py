@@ -430,7 +430,7 @@ def _plan_columns(node: plan.Plan) -> Sequence[PlanColumn]:
     match node:
         case plan.Select():
             return node.input.columns
-        case plan.Insert() | plan.Update() | plan.Delete() if node.returning is not None:
+        case plan.Insert() | plan.Update() | plan.Delete() | plan.Merge() if node.returning is not None:
             return node.returning.columns
         case plan.WithChanges(statement=statement):
             return _plan_columns(statement)

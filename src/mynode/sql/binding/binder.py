@@ -24,6 +24,7 @@ from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     GroupingError,
     SetReturningError,
+    SqlSyntaxError,
     UndefinedFunctionError,
     WindowingError,
 )
@@ -78,7 +79,7 @@ from mynode.sql.binding.row_values import (
     row_value,
     whole_row,
 )
-from mynode.sql.binding.scope import ColumnIds, Scope
+from mynode.sql.binding.scope import MERGE_ACTION, ColumnIds, Scope
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.binding.subquery_results import SubqueryNode, SubqueryResults
 from mynode.sql.binding.typed_calls import TypedCalls
@@ -151,7 +152,7 @@ PlanQuery: TypeAlias = "Callable[[ast.Query, Binder], plan.QueryNode]"
 _CASTS: Final = frozenset(name.lower() for name in TYPE_NAMES if name.isidentifier() and is_in_pg_type(name.lower()))
 """The names of types that can be called like functions: `date(x)` means `x::date`."""
 _SPECIAL_CALLS: Final = frozenset(
-    ("coalesce", "greatest", "least", "nullif", "grouping", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
+    ("coalesce", "greatest", "least", "nullif", "grouping", "merge_action", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
 )
 """These names exist, although `plain_call` would not find them."""
 
@@ -419,6 +420,9 @@ class Binder:
         if source is None:
             found = None if self._outer is None else self._outer._system_column(node)
             return found and as_outer(found, columns_in(found))
+        if source.needs_name:
+            message, hint = f"{source.name}.{node.column} cannot be returned", "Use the name of the table instead."
+            raise FeatureNotSupportedError(message, position=node.position, hint=hint)
         if source.reads is not None:
             source.reads.need(None)
         if node.column == "xmax":
@@ -433,6 +437,9 @@ class Binder:
         return Call((ADDRESS if is_address else XMIN)[source.is_locked], (ColumnValue(source.row_key),))
 
     def _has_column(self, node: ast.ColumnReference) -> bool:
+        """A variable hides the `old` and `new` of RETURNING, so that those of a trigger keep their meaning there."""
+        if any(each.needs_name and each.name == node.table in ("old", "new") for each in self._scope.sources):
+            return False
         found = self._scope.find(node.table, node.column, node.position)
         return found is not None or (self._outer is not None and self._outer._has_column(node))
 
@@ -704,6 +711,13 @@ class Binder:
                 return null_if(self._calls, list(map(self.bind, node.arguments)), node.position, self._ids.id())
             case "user" if node.is_built_in and not node.arguments:
                 return self._user(node.position)
+            case "merge_action" if not node.arguments:
+                if (
+                    action := self._find_column(ast.ColumnReference(MERGE_ACTION, MERGE_ACTION, node.position))
+                ) is None:
+                    message = "MERGE_ACTION() can only be used in the RETURNING list of a MERGE command"
+                    raise SqlSyntaxError(message, position=node.position)
+                return action
             case "grouping":
                 return grouping_call(self, node)
             case "pg_typeof" if len(node.arguments) == 1:

@@ -10,6 +10,7 @@ import difflib
 from collections.abc import Callable, Collection, Iterator, Mapping
 from dataclasses import replace
 from itertools import count
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
@@ -22,6 +23,9 @@ from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.result import NO_ORIGIN, Origin
 from mynode.sql.syntax import ast
 from mynode.values.types import SqlType
+
+MERGE_ACTION: Final = "\0action"
+"""The name of the source, and of its only column, that `merge_action()` reads."""
 
 
 class ColumnIds:
@@ -68,7 +72,7 @@ class ColumnIds:
             self.column(
                 column.name,
                 column.type.base,
-                nullable=not column.not_null,
+                nullable=not column.not_null or column.is_virtual,
                 source=alias,
                 declared=whole_of(column.type, column.domain),
                 origin=NO_ORIGIN if oid is None else (oid, number),
@@ -118,6 +122,7 @@ class Source(Frozen):
         reads: given if the columns that the statement names decide which privileges it needs.
         is_locked: see `plan.Scan`.
         is_new: its rows are those that the statement has written, as in RETURNING.
+        needs_name: only qualified names mean its columns, as for `old` and `new` in RETURNING.
     """
 
     name: str
@@ -136,6 +141,7 @@ class Source(Frozen):
     is_new: bool = False
     rows_of: Table | View | SqlType | None = None
     reads: Reads | None = None
+    needs_name: bool = False
 
     def note_read(self, columns: Collection[PlanColumn]) -> None:
         """Note that the statement names these columns. Those of other sources are ignored."""
@@ -153,6 +159,10 @@ class Source(Frozen):
     def is_called(self, table: str) -> bool:
         """Whether the column qualifier `table` refers to this source. The qualifier can include a schema."""
         return table in (self.name, self.qualified)
+
+    def is_meant(self, table: str | None) -> bool:
+        """Whether a column with this qualifier, or without any, can belong to this source."""
+        return not self.needs_name if table is None else self.is_called(table)
 
 
 class Scope(Frozen):
@@ -232,12 +242,12 @@ class Scope(Frozen):
 
     def table_oid(self, name: str | None) -> int:
         """The oid of the source with this name, or of the only table; 0 if there is none."""
-        found = [source.oid for source in self.sources if source.oid and (name is None or source.is_called(name))]
+        found = [source.oid for source in self.sources if source.oid and source.is_meant(name)]
         return found[0] if len(found) == 1 else 0
 
     def stored_source(self, column: ast.ColumnReference) -> Source | None:
         """The table to which a system column belongs. Raises `AmbiguousColumnError`."""
-        found = [each for each in self.sources if each.oid and (column.table is None or each.is_called(column.table))]
+        found = [each for each in self.sources if each.oid and each.is_meant(column.table)]
         if len(found) > 1:
             raise AmbiguousColumnError(f'column reference "{column.column}" is ambiguous', position=column.position)
         return found[0] if found else None
@@ -248,7 +258,7 @@ class Scope(Frozen):
         Raises `AmbiguousColumnError`.
         """
         sources = [each for each in self.sources if (not each.optional if name is None else each.is_called(name))]
-        found = [each for each in sources if each.row_key or (each.is_new and each.oid)]
+        found = [each for each in sources if each.row_key or (each.oid and (each.is_new or (name and each.needs_name)))]
         if len(found) > 1:
             raise AmbiguousColumnError('column reference "ctid" is ambiguous', position=position)
         return found[0] if found else None

@@ -5,10 +5,11 @@ They are bound when they are created (`schema.defining`), and again for each pla
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Final
 
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import NumericOutOfRangeError, StringTooLongError
 from mynode.relation.names import qualified
 from mynode.relation.schema import Column, Table
@@ -21,7 +22,17 @@ from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sequences import next_number
-from mynode.sql.plan.expressions import Call, Coalesce, ColumnValue, Constant, Expression, PlanColumn
+from mynode.sql.plan.expressions import (
+    Call,
+    Coalesce,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    PlanColumn,
+    substitute,
+)
 from mynode.sql.syntax import ast
 from mynode.values.types import ANY, BOOLEAN, UNKNOWN, SqlType
 lazy from mynode.sql.partitions import api as partitions
@@ -85,20 +96,52 @@ def bind_when(table: Table, node: ast.Expression) -> tuple[Expression, tuple[Pla
     return binder.condition(node, "WHEN"), old, new
 
 
+def runnable_when(
+    table: Table, node: ast.Expression
+) -> tuple[Expression, tuple[PlanColumn, ...], tuple[PlanColumn, ...]]:
+    """Like `bind_when`, but over stored rows, which lack the values of virtual columns."""
+    (condition, old, new), ids = bind_when(table, node), ColumnIds()
+    return _expanded(condition, virtual_values(table, old, ids) | virtual_values(table, new, ids)), old, new
+
+
+def virtual_values(table: Table, row: Sequence[PlanColumn], ids: ColumnIds) -> dict[PlanColumn, Expression]:
+    """The values of the virtual columns of a stored row."""
+    return {
+        row[at]: _generated(column, table, row, ids) for at, column in enumerate(table.columns) if column.is_virtual
+    }
+
+
+def _generated(column: Column, table: Table, row: Sequence[PlanColumn], ids: ColumnIds) -> Expression:
+    named = [each.called(own.name, table.name) for each, own in zip(row, table.columns, strict=True)]
+    bind = partial(bind_generated, column=column, table=table, columns=named, ids=ids)
+    return bound(column.generated or unreachable("the column is generated"), bind, table, in_utc=True)
+
+
+def _expanded(value: Expression, virtual: Mapping[PlanColumn, Expression]) -> Expression:
+    if not virtual:
+        return value
+    return substitute(value, lambda part: virtual.get(part.column) if isinstance(part, ColumnValue) else None)
+
+
 def row_rules(table: Table, ids: ColumnIds) -> plan.RowRules:
     """The generated columns and CHECK constraints of the table, bound for a plan that adds or changes rows."""
     is_computed = any(column.generated for column in table.columns)
     columns = ids.of_new_row(table) if is_computed else ids.of_table(table, table.name)
     generated: list[tuple[int, Expression]] = []
     checks: list[plan.CheckRule] = []
+    virtual = virtual_values(table, columns, ids) if is_computed else {}
     for ordinal, column in enumerate(table.columns):
-        if column.generated is not None:
-            bind = partial(bind_generated, column=column, table=table, columns=columns, ids=ids)
-            generated.append((ordinal, bound(column.generated, bind, table, in_utc=True)))
+        if column.generated is not None and not column.is_virtual:
+            generated.append((ordinal, _generated(column, table, columns, ids)))
+        elif column.is_virtual and table.triggers:  # They may have assigned to it.
+            generated.append((ordinal, Constant(None, column.type.base)))
+        if column.is_virtual and column.null_constraint is not None:
+            has_value = Not(IsNull(virtual[columns[ordinal]]))
+            checks.append(plan.CheckRule(column.null_constraint.name, has_value, ordinal))
     checks += domain_rules(table, columns, ids)
     for check in sorted((each for each in table.checks if each.is_enforced), key=lambda check: check.name):
         condition = bound(check.condition, lambda tree: bind_check(tree, table, columns, ids), table)
-        checks.append(plan.CheckRule(check.name, condition))
+        checks.append(plan.CheckRule(check.name, _expanded(condition, virtual)))
     if table.partition is not None:
         checks.append(partitions.within_bounds(table, columns))
     return plan.RowRules(table, columns, tuple(generated), tuple(checks))

@@ -125,6 +125,13 @@ def parted(pending: Sequence[Pending], wanted: Set[PlanColumn]) -> tuple[list[Pe
     return first, [each for each in pending if each not in first]
 
 
+def with_needed(computed: Sequence[Pending], values: Sequence[Expression], own: Sequence[Pending]) -> list[Pending]:
+    """The `own` sub-queries of the values, after those of the `computed` columns of a row that any of them uses."""
+    if not computed:
+        return list(own)
+    return parted([*computed, *own], columns_of(values) | {each.column for each in own})[0]
+
+
 def value_rows(
     rows: Sequence[tuple[tuple[Expression, ...], Sequence[Pending]]], columns: tuple[PlanColumn, ...], ids: ColumnIds
 ) -> plan.QueryNode:

@@ -158,7 +158,9 @@ def _rewriting(
 
     def rewrite(new: TableRows, context: ExecutionContext) -> None:
         transaction, table = context.transaction, new.table
-        not_null = [ordinal for ordinal, column in enumerate(table.columns) if column.not_null]
+        not_null = [
+            ordinal for ordinal, column in enumerate(table.columns) if column.not_null and not column.is_virtual
+        ]
         row_id = None if table.primary_key else new.row_ids(transaction, microseconds(context.now))
         count, decode = 1, old.decoder(_only_copied(node, new) if complete is None else set())
         for keys, records in old.batches(transaction, "rewriting table"):

@@ -56,7 +56,7 @@ class _Checker:
     def __init__(self, context: ExecutionContext, rows: TableRows, after: plan.Alteration) -> None:
         self._context, self._rows, self._not_null = context, rows, after.not_null
         self._tests = [
-            (check.name, Compiler(after.rules.columns).rows(IsTruth(check.condition, False), None))
+            (check, Compiler(after.rules.columns).rows(IsTruth(check.condition, False), None))
             for check in after.rules.checks
         ]
         self._parents: dict[Reference, set[Row | None]] = {self._reference(key): set() for key in after.foreign_keys}
@@ -69,8 +69,11 @@ class _Checker:
     def check(self, transaction: Transaction, batch: Sequence[Row]) -> None:
         table = self._rows.table
         refuse_nulls(table, batch, self._not_null)
-        for name, test in self._tests:
+        for check, test in self._tests:
             if test(batch, self._context):
+                if check.not_null is not None:
+                    raise _has_nulls(table, check.not_null)
+                name = check.name
                 raise CheckViolationError(
                     f'check constraint "{name}" of relation "{table.name}" is violated by some row',
                     subject=ErrorSubject(table.name, constraint=name),
@@ -88,7 +91,11 @@ class _Checker:
 def refuse_nulls(table: Table, rows: Sequence[Row], ordinals: Sequence[int]) -> None:
     """Raises `NotNullViolationError` if an existing row has a NULL in one of these columns."""
     if (null := next((at for row in rows for at in ordinals if row[at] is None), None)) is not None:
-        name = table.columns[null].name
-        raise NotNullViolationError(
-            f'column "{name}" of relation "{table.name}" contains null values', subject=ErrorSubject(table.name, name)
-        )
+        raise _has_nulls(table, null)
+
+
+def _has_nulls(table: Table, ordinal: int) -> NotNullViolationError:
+    name = table.columns[ordinal].name
+    return NotNullViolationError(
+        f'column "{name}" of relation "{table.name}" contains null values', subject=ErrorSubject(table.name, name)
+    )

@@ -5,12 +5,14 @@ The operators that find the rows come from `build_queries`. This module adds wha
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
+from functools import partial
 from typing import Final, assert_never
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import NO_ID
 from mynode.sql import plan
 from mynode.sql.execution import (
     analyze,
@@ -57,19 +59,19 @@ class Builder(QueryBuilder):
             return self._statement(node)
         return with_changes.checking_unique(self._statement(node), self.tables.values())
 
-    def _statement(self, node: statements.DataStatement) -> Execute:
+    def _statement(self, node: statements.DataStatement, *, is_alone: bool = True) -> Execute:
         match node:
             case statements.Select(AtOnce() as source):
                 return select_at_once(self.at_once(source.input), long_ordinals(source.columns))
             case statements.Select(source):
                 return select(self.query(source), long_ordinals(source.columns))
             case statements.WithChanges():
-                common, main = list(map(self._statement, node.changes)), self._statement(node.statement)
+                *common, main = (self._statement(each, is_alone=False) for each in (*node.changes, node.statement))
                 return with_changes.with_changes(node.origin, common, main, uses_routines=node.uses_routines)
             case statements.Change():
                 execute = self._change(node)
             case statements.Merge():
-                execute = self._merge(node)
+                execute = self._merge(node, is_alone=is_alone)
             case _:
                 assert_never(node)
         return analyze.measured_statement(execute, node) if self.measures else execute
@@ -119,7 +121,7 @@ class Builder(QueryBuilder):
                     self._upsert(node),
                     returning,
                     assigned=assigned_by(node),
-                    with_xmax=node.xmax is not None,
+                    with_replaced=bool(node.replaced),
                 )
             case plan.Insert():
                 return changes.insert(self._target(node), source, returning)
@@ -131,12 +133,12 @@ class Builder(QueryBuilder):
                 return changes.delete(self.tables[node.table.key], references, source, returning)
         assert_never(node)
 
-    def _merge(self, statement: statements.Merge) -> Execute:
+    def _merge(self, statement: statements.Merge, *, is_alone: bool) -> Execute:
         self._queries |= statement.queries
         node, source, columns = statement.origin, self.query(statement.input), statement.input.columns
         clauses = [
             merge.Clause(
-                each.is_matched,
+                each.match,
                 None if each.condition is None else self._per_row(each.condition, columns),
                 each.event,
                 self._per_row(each.row, columns),
@@ -145,17 +147,23 @@ class Builder(QueryBuilder):
         ]
         if not statement.row_by_row:
             return merge.in_batches(source, clauses, [self._change(each, in_merge=True) for each in statement.changes])
+        written = (self._guards(each, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN) for each in node.changes)
+        returning = node.returning and self._returned(node.returning, (*node.written, *columns), None)
+        return merge.row_by_row(
+            source, clauses, self._writers(node), next(filter(None, written), None), returning, is_alone=is_alone
+        )
+
+    def _writers(self, node: plan.Merge) -> Callable[[ExecutionContext], changes.RowWriter | routines.ViewWriter]:
         assigned = [ordinal for each in node.changes for ordinal in assigned_by(each)]
+        if node.table.id == NO_ID:
+            return partial(routines.ViewWriter, node.table, assigned)
         guards = {moment: guard for each in node.changes for moment, guard in self._guards(each).items()}
         if node.table.partitioning is not None:
-            return merge.row_by_row(
-                source, clauses, partitions.writers(node.table, assigned, self._partitioned, guards)
-            )
+            return partitions.writers(node.table, assigned, self._partitioned, guards)
         rules = next((each.rules for each in node.changes if not isinstance(each, plan.Delete)), None)
         # Those of DELETE and UPDATE, which come first, reach as far as any.
         references = self._foreign_keys(next((each.foreign_keys for each in node.changes if each.foreign_keys), None))
-        writers = routines.writers(rules, self.tables[node.table.key], assigned, references, guards)
-        return merge.row_by_row(source, clauses, writers)
+        return routines.writers(rules, self.tables[node.table.key], assigned, references, guards)
 
     def insert_all(self, node: plan.Plan) -> changes.BulkInsert | None:
         """For an INSERT of one row of VALUES that runs no routines: the way to execute it for many rows at once.
@@ -163,7 +171,7 @@ class Builder(QueryBuilder):
         None if the result could differ from executing the statement once for each row.
         """
         match node:
-            case plan.Insert(input=plan.ValueRows((values,)), xmax=None, on_conflict=None, returning=None):
+            case plan.Insert(input=plan.ValueRows((values,)), on_conflict=None, returning=None):
                 is_plain = node.table.partitioning is None
                 is_of_tree = node.table.partitioning or node.table.partition
                 tables = partitions.whole_tree(node.table, self._partitioned) if is_of_tree else [node.table]
@@ -184,9 +192,14 @@ class Builder(QueryBuilder):
         guard = self._guards(node, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN)
         if node.returning is None:
             return guard and Returning(lambda rows, context: list(guard(rows, context)[:0]), ())
-        xmax = (node.xmax,) if isinstance(node, plan.Insert) and node.xmax else ()
-        compute = self._per_row(node.returning.values, (*node.input.columns, *xmax))
-        return Returning(_after(guard, compute), node.returning.columns)
+        replaced = node.replaced if isinstance(node, plan.Insert) else ()
+        return self._returned(node.returning, (*node.input.columns, *replaced), guard)
+
+    def _returned(self, node: plan.Returning, columns: Sequence[PlanColumn], guard: RowCheck | None) -> Returning:
+        compute = self._per_row(node.values, (*columns, *node.nulls))
+        return Returning(
+            _after(guard, _padded(compute, len(columns), node.nulls) if node.nulls else compute), node.columns
+        )
 
     def _upsert(self, node: plan.ChangePlan) -> PerRow | None:
         """Computes the rows of ON CONFLICT DO UPDATE."""
@@ -249,6 +262,11 @@ def _passing(compute: PerRow) -> RowCheck:
         return rows
 
     return check
+
+
+def _padded(compute: PerRow, width: int, nulls: Sequence[PlanColumn]) -> PerRow:
+    padding = (None,) * len(nulls)
+    return lambda rows, context: compute([row[:width] + padding for row in rows], context)
 
 
 def _after(guard: RowCheck | None, compute: PerRow) -> PerRow:

@@ -33,7 +33,7 @@ def insert_or(
     returning: Returning | None,
     *,
     assigned: Sequence[int],
-    with_xmax: bool,
+    with_replaced: bool,
 ) -> Execute:
     """Inserts the rows of the source that do not violate one of the constraints.
 
@@ -41,7 +41,7 @@ def insert_or(
         update: computes the new values of an existing row from this row and the one to be inserted; None: DO NOTHING.
         assigned: the ordinals of the columns after SET. If no unique index has them, the new values cannot decide a
             later row's conflict, so short updated rows are written together, unless a routine could read them.
-        with_xmax: see `plan.Insert.xmax`.
+        with_replaced: see `plan.Insert.replaced`.
 
     The execution raises `UniqueViolationError` for other constraints, `CardinalityError` if two new rows conflict with
     the same existing row, and the errors of `RowCheck` and `Consequences.settle`.
@@ -75,7 +75,7 @@ def insert_or(
                     key = keys[at] if keys else _insert(rows, transaction, row, row_id and row_id(count + len(written)))
                     if update is not None:
                         touched.add(key)
-                    written.append((*row, 0) if with_xmax else row)
+                    written.append(row + nothing_replaced(row) if with_replaced else row)
                     if consequences is not None:
                         consequences.inserted(rows.table.id, key, row)
                 elif update is not None:
@@ -91,7 +91,7 @@ def insert_or(
                         touched.add(present)
                         if key != present:
                             touched.add(key)
-                        written.append((*new, 1) if with_xmax else new)
+                        written.append((*new, 1, *old, present) if with_replaced else new)
                         if consequences is not None:
                             consequences.updated(rows.table.id, key, old, new)
             if changed:
@@ -103,6 +103,11 @@ def insert_or(
         return Completion(f"INSERT 0 {count}", count)
 
     return run
+
+
+def nothing_replaced(row: Row) -> Row:
+    """The values of `plan.Insert.replaced` for a row that was inserted."""
+    return 0, *(None,) * (len(row) + 1)
 
 
 def _insert(rows: TableRows, transaction: Transaction, row: Row, row_id: bytes | None) -> bytes:

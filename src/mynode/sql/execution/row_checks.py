@@ -52,7 +52,9 @@ def completed(rules: plan.RowRules) -> RowsFunction:
 
 
 def _constraint_check(rules: plan.RowRules) -> RowCheck:
-    ordinals = [ordinal for ordinal, column in enumerate(rules.table.columns) if column.refuses_null]
+    ordinals = [
+        ordinal for ordinal, column in enumerate(rules.table.columns) if column.refuses_null and not column.is_virtual
+    ]
     if not rules.checks:
 
         def check_nulls(rows: Sequence[Row], _: ExecutionContext) -> Sequence[Row]:
@@ -70,8 +72,8 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
     table = rules.table
     are_false = [IsTruth(check.condition, False) for check in rules.checks]
     failing = Compiler(rules.columns).rows(are_false[0] if len(are_false) == 1 else Or(tuple(are_false)), None)
-    each: list[tuple[str, RowsFunction]] = [
-        (check.name, Compiler(rules.columns).rows(is_false, None))
+    each: list[tuple[plan.CheckRule, RowsFunction]] = [
+        (check, Compiler(rules.columns).rows(is_false, None))
         for check, is_false in zip(rules.checks, are_false, strict=True)
     ]
 
@@ -83,7 +85,10 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
         failed = failing(rows, context)
         if failed:
             first = failed[0]
-            name = next(name for name, test in each if test([first], context))
+            rule = next(rule for rule, test in each if test([first], context))
+            if rule.not_null is not None:
+                raise _null_found(rules, first, rule.not_null)
+            name = rule.name
             raise CheckViolationError(
                 f'new row for relation "{table.name}" violates check constraint "{name}"',
                 detail=failing_row(table, first, rules.shown),
@@ -96,7 +101,9 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
 
 def failing_row(table: Table, row: Row, ordinals: Sequence[int] = ()) -> str:
     """The detail of an error about a row. For `ordinals`, see `RowRules.shown`."""
-    return f"Failing row contains ({', '.join(_shown(row[at]) for at in ordinals or range(len(table.columns)))})."
+    ordinals = ordinals or range(len(table.columns))
+    shown = ("virtual" if table.columns[at].is_virtual else _shown(row[at]) for at in ordinals)
+    return f"Failing row contains ({', '.join(shown)})."
 
 
 def _null_found(rules: plan.RowRules, row: Row, ordinal: int) -> NotNullViolationError:

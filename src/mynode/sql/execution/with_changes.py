@@ -72,9 +72,12 @@ def with_changes(
     return run
 
 
-def _fire_before(change: plan.Select | plan.ChangePlan, context: ExecutionContext) -> None:
+def _fire_before(change: plan.Select | plan.ChangePlan | plan.Merge, context: ExecutionContext) -> None:
     """Fire the BEFORE statement triggers of a change. They do not fire again when it runs."""
-    if not isinstance(change, plan.Select) and fires_before_statement(change.table):
+    if isinstance(change, plan.Merge):
+        for each in reversed(change.changes):
+            _fire_before(each, context)
+    elif not isinstance(change, plan.Select) and fires_before_statement(change.table):
         table = replace(change.table, triggers=tuple(each for each in change.table.triggers if not each.for_each_row))
         routines.Firing(table, type(change).__name__.upper(), assigned_by(change), context)
         if isinstance(change, plan.Insert) and assigned_by(change):
@@ -84,7 +87,7 @@ def _fire_before(change: plan.Select | plan.ChangePlan, context: ExecutionContex
 def _turns(node: plan.WithChanges) -> dict[PlanColumn, int]:
     """When PostgreSQL runs each change, by the column for its rows. Turn 0 is before the main statement."""
 
-    def needs(statement: plan.Select | plan.ChangePlan) -> Iterator[PlanColumn]:
+    def needs(statement: plan.Select | plan.ChangePlan | plan.Merge) -> Iterator[PlanColumn]:
         return (column for top in tops_of(statement) for column in outer_columns(top))
 
     turns = dict.fromkeys(needs(node.statement), 0)
@@ -185,7 +188,7 @@ def as_before(source: Batches, key_ordinal: int | None) -> Batches:
                     unchanged.append(row)
                     if claimed is not None:
                         claimed.add(key)
-                elif claimed is not None and not any(key in keys for keys in context.kept[_CLAIMED]):
+                elif claimed is not None and not is_claimed(context, key):
                     raise changed_by_routine()
             yield unchanged
 
@@ -196,3 +199,8 @@ def claim(context: ExecutionContext, keys: KeySet | Set[bytes]) -> None:
     """Tell `as_before` that the statement itself changes these rows, and not its routines. The set can still grow."""
     if context.unsettled is not None:
         context.kept.setdefault(_CLAIMED, []).append(keys)
+
+
+def is_claimed(context: ExecutionContext, key: bytes) -> bool:
+    """Whether a part of the statement has changed this row; see `claim`."""
+    return any(key in keys for keys in context.kept.get(_CLAIMED, ()))

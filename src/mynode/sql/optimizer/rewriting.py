@@ -136,28 +136,17 @@ def change_top(node: plan.Plan, change: Rule) -> plan.Plan:
 
 def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.DataPlan | plan.SchemaPlan:
     match node:
-        case plan.Select() | plan.Insert() | plan.Update() | plan.Delete():
+        case plan.Select() | plan.Insert() | plan.Update() | plan.Delete() | plan.Merge():
             return _change_data_plan(node, change)
         case plan.WithChanges(changes, statement):
             changed = tuple(replace(common, change=_change_data_plan(common.change, change)) for common in changes)
             return plan.WithChanges(changed, _change_data_plan(statement, change))
         case plan.CreateTableAs():
             return replace(node, input=change(node.input))
-        case plan.Merge():
-            top = change(node.input)
-            clauses = tuple(
-                replace(
-                    each,
-                    condition=each.condition and _change_per_row(each.condition, change),
-                    row=_change_per_row(each.row, change),
-                )
-                for each in node.clauses
-            )
-            return plan.Merge(node.table, top, clauses, tuple(_change_data_plan(each, change) for each in node.changes))
     return node
 
 
-def _change_data_plan[T: plan.Select | plan.ChangePlan](node: T, change: Rule) -> T:
+def _change_data_plan[T: plan.Select | plan.ChangePlan | plan.Merge](node: T, change: Rule) -> T:
     top = change(node.input)
     changed = node if top is node.input else replace(node, input=top)
     if not isinstance(changed, plan.Select) and changed.returning is not None and changed.returning.values.query:
@@ -170,6 +159,18 @@ def _change_data_plan[T: plan.Select | plan.ChangePlan](node: T, change: Rule) -
     if isinstance(changed, (plan.Insert, plan.Update)) and changed.guards:
         guards = tuple(replace(each, values=_change_per_row(each.values, change)) for each in changed.guards)
         changed = replace(changed, guards=guards)
+    if isinstance(changed, plan.Merge):
+        clauses = tuple(
+            replace(
+                each,
+                condition=each.condition and _change_per_row(each.condition, change),
+                row=_change_per_row(each.row, change),
+            )
+            for each in changed.clauses
+        )
+        changed = replace(
+            changed, clauses=clauses, changes=tuple(_change_data_plan(each, change) for each in changed.changes)
+        )
     return changed
 
 

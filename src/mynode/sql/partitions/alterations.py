@@ -29,7 +29,15 @@ from mynode.sql.catalog.definitions import columns_of, stored_text
 from mynode.sql.ddl.dependents import has_cascade
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
-from mynode.sql.partitions.definitions import attach, check_referenced, column_definition, detach, referring, touch
+from mynode.sql.partitions.definitions import (
+    attach,
+    check_referenced,
+    column_definition,
+    detach,
+    different_virtual,
+    referring,
+    touch,
+)
 from mynode.sql.partitions.inheritance import (
     INHERITING,
     alter,
@@ -98,6 +106,9 @@ def _check(node: plan.Plan, statement: ast.Statement, catalog: Catalog) -> None:
         case plan.AlterTable(Table() as table), ast.AlterTable(name, _, actions):
             altered = node_of(table, catalog)
             for action in actions:
+                is_partial = altered.parent is not None or (name.only and altered.children)
+                if is_partial and isinstance(action, ast.SetExpression) and _is_virtual(table, action.column.name):
+                    raise different_virtual(action.column.name)
                 if altered.parent is not None:
                     _check_on_partition(action, altered, altered.parent.table)
                 if name.only and altered.children:
@@ -111,6 +122,10 @@ def _check(node: plan.Plan, statement: ast.Statement, catalog: Catalog) -> None:
                         f"cannot drop index {dropped} because index {above} requires it",
                         hint=f"You can drop index {above} instead.",
                     )
+
+
+def _is_virtual(table: Table, name: str) -> bool:
+    return any(column.name == name and column.is_virtual for column in table.columns)
 
 
 def _check_on_partition(action: ast.TableAlteration, node: Node, parent: Table) -> None:

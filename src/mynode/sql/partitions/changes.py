@@ -35,7 +35,7 @@ from mynode.sql.execution.build import Builder
 from mynode.sql.execution.changes import RowWriter, changed_by_routine, finish, fires_before_statement, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow, in_batches
 from mynode.sql.execution.foreign_keys import ForeignKeys
-from mynode.sql.execution.insert_or import changed_twice, conflict_finder, replace_row
+from mynode.sql.execution.insert_or import changed_twice, conflict_finder, nothing_replaced, replace_row
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, failing_row
 from mynode.sql.execution.with_changes import claim
@@ -309,7 +309,7 @@ class _Change:
         return *(new or old or ()), key
 
     def insert(self, proposed: Row, conflicts: _Conflicts | None = None) -> Row | None:
-        """With DO UPDATE, the result has `plan.Insert.xmax` after the key."""
+        """With DO UPDATE, the result has `plan.Insert.replaced` after the key."""
         writer, own = self._routed(proposed)
         row = writer.proposed(own)
         if row is None:
@@ -317,14 +317,13 @@ class _Change:
         self._guard(plan.Moment.INSERTED, writer.leaf, row)
         present = None if conflicts is None else conflicts.finder(writer.leaf)(self._context.transaction, row)
         if conflicts is not None and present is not None:
-            done = conflicts.update and self._upsert(writer, present, row, conflicts.update)
-            return done and (*done, 1)
+            return conflicts.update and self._upsert(writer, present, row, conflicts.update)
         key = writer.insert(row)
         done = self._done("INSERT", None, writer.leaf.to_root(row), key)
         if conflicts is None or conflicts.update is None:
             return done
         self._touched.add(key)
-        return *done, 0
+        return done + nothing_replaced(row)
 
     def insert_all(self, proposed: Sequence[Row]) -> list[Row]:
         """Like `insert` for each row, but a partition at a time. There must be no routines, guards or conflicts."""
@@ -363,7 +362,8 @@ class _Change:
         record = transaction.get(key)
         old = leaf.rows.read_again(transaction, key)
         for new in update([(*leaf.to_root(old), *leaf.to_root(proposed))], self._context):
-            return self.update(key, record, new, is_upsert=True)
+            done = self.update(key, record, new, is_upsert=True)
+            return done and (*done, 1, *leaf.to_root(old), key)
         return None
 
     def _found(self, key: bytes, record: bytes | None) -> tuple[_Writer, Row]:

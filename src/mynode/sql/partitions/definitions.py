@@ -21,9 +21,9 @@ from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
     ForeignKeyViolationError,
+    InvalidColumnDefinitionError,
     InvalidForeignKeyError,
     InvalidObjectDefinitionError,
-    InvalidTableDefinitionError,
     PrerequisiteStateError,
     ProgramLimitExceededError,
     SqlError,
@@ -76,13 +76,18 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
             raise UndefinedColumnError(f'column "{name}" does not exist', position=options.position)
         if name in seen:
             raise DuplicateColumnError(f'column "{name}" specified more than once', position=options.position)
-        if options.identity or options.generated:
-            kind = "identity" if options.identity else "generated"
-            raise FeatureNotSupportedError(f"{kind} columns are not supported on partitions")
+        if options.identity:
+            raise FeatureNotSupportedError("identity columns are not supported on partitions")
+        if options.generated and (not column.generated or options.is_virtual != column.is_virtual):
+            raise InvalidColumnDefinitionError(f'column "{name}" is not generated in the same way in the parent table')
+        if options.generated and column.is_virtual:
+            raise different_virtual(name)
         if options.default and column.generated:
-            raise InvalidTableDefinitionError(f'column "{name}" inherits from generated column but specifies default')
+            raise InvalidColumnDefinitionError(f'column "{name}" inherits from generated column but specifies default')
         seen.add(name)
-        columns[name] = replace(column, default=options.default or column.default)
+        columns[name] = replace(
+            column, default=options.default or column.default, generated=options.generated or column.generated
+        )
     named = {each.column.name for each in statement.constraints if isinstance(each, ast.NotNull) and each.name}
     inherited = [each for each in like.not_nulls_of(parent, statement.position) if each.column.name not in named]
     return replace(statement, columns=tuple(columns.values()), constraints=(*inherited, *statement.constraints))
@@ -187,8 +192,18 @@ def _check_column(wanted: Column, parent: Table, table: Table) -> None:
         raise DatatypeMismatchError(
             f'column "{name}" in child table must {"not " * bool(own.generated)}be a generated column'
         )
-    if wanted.generated and shown_expression(parent, wanted.generated) != shown_expression(table, own.generated or ""):
-        raise DatatypeMismatchError(f'column "{name}" in child table has a conflicting generation expression')
+    if wanted.is_virtual != own.is_virtual:
+        raise DatatypeMismatchError(f'column "{name}" inherits from generated column of different kind')
+    if wanted.is_virtual and shown_expression(parent, wanted.generated or "") != shown_expression(
+        table, own.generated or ""
+    ):
+        raise different_virtual(name)
+
+
+def different_virtual(name: str) -> FeatureNotSupportedError:
+    """A query computes a virtual column of all partitions by the expression of the table that it names."""
+    message = f'virtual column "{name}" must have the same expression in a partition as in its parent'
+    return FeatureNotSupportedError(message, hint="Make the column STORED.")
 
 
 def check_index_attachment(parent: Table, name: str, action: ast.AttachPartition, tables: TableNames) -> None:

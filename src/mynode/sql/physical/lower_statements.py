@@ -42,31 +42,34 @@ class StatementLowering(Lowering):
         match node:
             case plan.WithChanges(common, statement):
                 self._among_changes = True
-                self.uses_routines |= any(map(self._fires, (*(each.change for each in common), statement)))
+                parts = (*(each.change for each in common), statement)
+                self.uses_routines |= any(isinstance(each, plan.Merge) or self._fires(each) for each in parts)
                 changes, main = tuple(self._part(each.change) for each in common), self._part(statement)
                 return WithChanges(node, changes, main, self.uses_routines)
-            case plan.Merge():
-                return self._merge(node)
         return self._part(node)
 
     def create_table_as(self, node: plan.CreateTableAs) -> CreateTableAs:
         """It only stores its rows, so it looks at none of their columns."""
         return CreateTableAs(node, self.query(node.input, Demand(is_whole=True, looked_at=frozenset())))
 
-    def _part(self, node: plan.Select | plan.ChangePlan) -> Select | Change:
+    def _part(self, node: plan.Select | plan.ChangePlan | plan.Merge) -> Select | Change | Merge:
+        if isinstance(node, plan.Merge):
+            return self._merge(node)
         if not isinstance(node, plan.Select):
             return self._change(node)
         single = self.at_once(node.input)
         return Select(self.query(node.input) if single is None else physical.AtOnce(node.input, single))
 
     def _merge(self, node: plan.Merge) -> Merge:
-        self.uses_routines |= any(map(self._fires, node.changes))
+        """RETURNING must follow the order of the source, so it also needs the rows to be written one by one."""
+        self.uses_routines |= node.returning is not None or any(map(self._fires, node.changes))
         self._among_changes, self.is_interleaved = True, self.calls_writers
         source = self.query(node.input)
         queries = self._queries(("When", part) for each in node.clauses for part in (each.condition, each.row) if part)
         changes = tuple(
             self._change(each, physical.MergedRows(each.input, type(each).__name__.upper())) for each in node.changes
         )
+        queries |= self._queries([("Returning", node.returning.values)] if node.returning else [])
         queries |= {key: query for each in changes for key, query in each.queries.items()}
         return Merge(node, source, changes, queries, row_by_row=self.uses_routines)
 

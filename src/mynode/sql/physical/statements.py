@@ -53,8 +53,8 @@ class WithChanges(Frozen, eq=False):
     """A statement with changes in its WITH."""
 
     origin: plan.WithChanges
-    changes: tuple[Select | Change, ...]
-    statement: Select | Change
+    changes: tuple[Select | Change | Merge, ...]
+    statement: Select | Change | Merge
     uses_routines: bool
 
 

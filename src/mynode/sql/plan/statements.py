@@ -36,17 +36,27 @@ class PerRow(Frozen):
 
 
 class Returning(Frozen):
-    """RETURNING: the values that are returned for each changed row, over the columns of the statement's input."""
+    """RETURNING: the values that are returned for each changed row, over the columns of the statement's input.
+
+    Attributes:
+        nulls: more columns that the values can use, which are always NULL, such as the `old` row of an INSERT.
+    """
 
     values: PerRow
     columns: tuple[PlanColumn, ...]
+    nulls: tuple[PlanColumn, ...] = ()
 
 
 class CheckRule(Frozen):
-    """A CHECK constraint: a row is rejected if the condition is FALSE, but not if it is NULL."""
+    """A CHECK constraint: a row is rejected if the condition is FALSE, but not if it is NULL.
+
+    Attributes:
+        not_null: if it stands for the NOT NULL constraint of a virtual column, that column's ordinal.
+    """
 
     name: str
     condition: Expression
+    not_null: int | None = None
 
 
 class RowRules(Frozen):
@@ -132,7 +142,8 @@ class Insert(Frozen):
     """Inserts the rows of the input, which have the table's columns.
 
     Attributes:
-        xmax: if given, RETURNING gets this column after the others: 1 for a row that ON CONFLICT has updated, else 0.
+        replaced: if given, RETURNING gets these columns after the others. For a row that ON CONFLICT has updated, they
+            are its `xmax` 1, its old values and its old key; otherwise 0 and NULLs.
     """
 
     table: Table
@@ -142,7 +153,7 @@ class Insert(Frozen):
     foreign_keys: ForeignKeys | None
     returning: Returning | None
     guards: tuple[Guard, ...] = ()
-    xmax: PlanColumn | None = None
+    replaced: tuple[PlanColumn, ...] = ()
 
 
 class Update(Frozen):
@@ -266,14 +277,14 @@ class CommonChange(Frozen):
 
     name: str
     returned: PlanColumn
-    change: Select | ChangePlan
+    change: Select | ChangePlan | Merge
 
 
 class WithChanges(Frozen):
     """Runs all changes and the statement. None of them sees what the others write."""
 
     changes: tuple[CommonChange, ...]
-    statement: Select | ChangePlan
+    statement: Select | ChangePlan | Merge
 
 
 class MergeClause(Frozen):
@@ -285,7 +296,7 @@ class MergeClause(Frozen):
         row: the input of the change for that event.
     """
 
-    is_matched: bool
+    match: ast.Match
     condition: PerRow | None
     event: str | None
     row: PerRow
@@ -295,7 +306,10 @@ class Merge(Frozen):
     """MERGE: for each row of the input, the first clause that applies hands a row to one of the changes.
 
     Attributes:
-        input: the source, joined with the table. It begins with the key of the matched row, or with NULL.
+        input: the source, joined with the table. It begins with the key of the table's row, or with NULL. If a clause
+            is NOT MATCHED BY SOURCE, the second column is NULL exactly where the source has no row.
+        written: the columns that RETURNING gets before those of the input: the written or deleted row and its key, the
+            same again but with NULLs for a deleted row, and the event.
         changes: at most one of each kind, in the order DELETE, UPDATE, INSERT. Their own inputs have no rows.
     """
 
@@ -303,6 +317,8 @@ class Merge(Frozen):
     input: QueryNode
     clauses: tuple[MergeClause, ...]
     changes: tuple[ChangePlan, ...]
+    returning: Returning | None = None
+    written: tuple[PlanColumn, ...] = ()
 
 
 class Rewrite(Frozen):

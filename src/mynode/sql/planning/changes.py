@@ -39,16 +39,15 @@ from mynode.sql.binding.open_types import column_values
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
-from mynode.sql.binding.subqueries import Pending, parted, per_row, value_rows, with_subqueries
+from mynode.sql.binding.subqueries import Pending, per_row, value_rows, with_needed, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn, columns_of
-from mynode.sql.plan.parts import outer_columns
+from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.constant_rows import constant_rows
 from mynode.sql.planning.current_of import is_current
 from mynode.sql.planning.from_clause import named_rows, side_by_side
 from mynode.sql.planning.queries import QueryPlanner
-from mynode.sql.planning.select_list import outputs_of
+from mynode.sql.planning.returning import ReturningPlanner, Version, used_by
 from mynode.sql.planning.targets import Target, assigned_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
@@ -136,7 +135,7 @@ class ChangePlanner:
             return writable_views.target_of(view, statement, self._tables, self._ids)
         if table.query is not None:
             raise WrongObjectTypeError(f'cannot change materialized view "{table.name}"')
-        return Target(table, statement.table, self._tables, view)
+        return Target(table, statement.table, self._tables, self._ids, view)
 
     def _guards(self, statement: ast.Insert | ast.Update, target: Target, *, reads: bool) -> tuple[plan.Guard, ...]:
         """`reads`: the new rows must also pass the policies for SELECT."""
@@ -149,16 +148,10 @@ class ChangePlanner:
 
     def _insert(self, statement: ast.Insert, target: Target) -> plan.Insert:
         table = target.table
-        clause = statement.on_conflict
         name = statement.table.alias or table.name
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
-        source, computed = target.source(columns, *keys, is_new=True)
-        row, xmax = (*columns, *keys), None
-        if clause is not None and clause.update is not None and _names_xmax(statement.returning):
-            xmax = self._ids.column("xmax", OID, nullable=False)
-            source, row = replace(source, xmax=xmax), (*row, xmax)
-        returning = self._returning(statement.returning, Scope((source,)), row, computed)
+        returning, replaced = self._insert_returning(statement, target, Version(columns, next(iter(keys), None)))
         rows = self._inserted_rows(target.with_defaults, columns, statement)
         if keys:  # The key is known when the row has found its partition.
             rows = plan.Project(rows, (*map(ColumnValue, columns), Constant(None, TEXT)), (*columns, *keys))
@@ -177,8 +170,26 @@ class ChangePlanner:
             foreign_keys,
             returning,
             self._guards(statement, target, reads=target.assumes_reads),
-            xmax,
+            replaced,
         )
+
+    def _insert_returning(
+        self, statement: ast.Insert, target: Target, new: Version
+    ) -> tuple[plan.Returning | None, tuple[PlanColumn, ...]]:
+        """RETURNING, if there is one, and `plan.Insert.replaced`."""
+        source, computed = target.source(new.row, new.key, is_new=True)
+        if not statement.returning:
+            return None, ()
+        planner = ReturningPlanner(statement, target, Scope(), self._queries, self._ids)
+        old, replaced = None, list[PlanColumn]()
+        if statement.on_conflict is not None and statement.on_conflict.update is not None:
+            old = planner.version("old", is_optional=True)
+            if old is not None or _names_xmax(statement.returning):
+                source = replace(source, xmax=self._ids.column("xmax", OID, nullable=False))
+                unused = (*self._ids.of_new_row(target.table), self._ids.column("(key)", TEXT, nullable=True))
+                replaced = list(filter(None, (source.xmax, *(old.columns if old else unused))))
+        returning = planner.planned(Scope((source,)), computed, (*new.columns, *replaced), old=old, new=new)
+        return returning, tuple(replaced)
 
     def _inserted_rows(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
         source = statement.source
@@ -332,9 +343,9 @@ class ChangePlanner:
         condition = None if where is None else (binder.row_filter(where, "WHERE"), binder.take_pending())
         columns = (*present, *excluded)
         if condition is None:
-            pending = _with_needed([*computed, *more], values, pending)
+            pending = with_needed([*computed, *more], values, pending)
         else:
-            needed = _with_needed([*computed, *more], (*values, condition[0]), [*pending, *condition[1]])
+            needed = with_needed([*computed, *more], (*values, condition[0]), [*pending, *condition[1]])
             condition = condition[0], [each for each in needed if each not in pending]
         new_rows = per_row(columns, condition, (values, pending), self._ids)
         return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)), clause)
@@ -349,15 +360,13 @@ class ChangePlanner:
         )
         name = statement.table.alias or table.name
         new_columns = self._ids.of_table(table, name)
-        key, others = changed.scan.columns[-1], changed.source_columns()
+        key = changed.scan.columns[-1]
         old_columns = changed.scan.table_columns
         values = tuple(new_values.get(ordinal, ColumnValue(column)) for ordinal, column in enumerate(old_columns))
         rows = with_subqueries(changed.node, binder.take_pending())
         source, computed = target.source(new_columns, key, is_new=True)
-        scope = side_by_side(Scope((source,)), changed.sources, statement.position)
-        returning = self._returning(statement.returning, scope, (*new_columns, key, *others), computed)
-        passed = (key, *_returned(others, returning))
-        new_rows = plan.Project(rows, (*values, *map(ColumnValue, passed)), (*new_columns, *passed))
+        returning, passed = self._returning(statement, target, changed, (source, computed), Version(new_columns, key))
+        new_rows = plan.Project(rows, (*values, ColumnValue(key), *passed.values()), (*new_columns, key, *passed))
         return self._update_of(statement, target, new_rows, tuple(new_values), returning, repeats=changed.repeats)
 
     def _update_of(
@@ -440,33 +449,20 @@ class ChangePlanner:
 
     def _delete(self, statement: ast.Delete, target: Target) -> plan.Delete:
         table, changed = target.table, self._changed_rows(statement, target)
-        node, others = changed.node, changed.source_columns()
-        scope, computed = changed.scope, list[Pending]()
-        if target.is_view:
-            source, computed = target.source(changed.scan.table_columns, changed.scan.key)
-            scope = side_by_side(Scope((source,)), changed.sources, statement.position)
-        returning = self._returning(statement.returning, scope, (*changed.scan.columns, *others), computed)
-        if target.is_view or node.columns != changed.scan.columns:  # A sub-query that is passed on cannot be a key.
-            passed = (*changed.scan.columns, *_returned(others, returning))
-            node = plan.Project(node, tuple(map(ColumnValue, passed)), passed)
+        node, scan = changed.node, changed.scan
+        source, computed = target.source(scan.table_columns, scan.key)
+        returning, passed = self._returning(
+            statement, target, changed, (target.addressed(source, scan), computed), None
+        )
+        if passed or target.is_view or node.columns != scan.columns:  # A sub-query that is passed on cannot be a key.
+            node = plan.Project(node, (*map(ColumnValue, scan.columns), *passed.values()), (*scan.columns, *passed))
         foreign_keys = references.of_delete(table, self._tables, self._ids)
         return plan.Delete(table, node, changed.repeats, foreign_keys, returning)
 
     def _changed_rows(self, statement: ast.Update | ast.Delete, target: Target) -> _ChangedRows:
-        table, name, named = target.table, target.name, statement.table
-        sources, where = statement.sources, statement.where
-        columns = self._ids.of_table(table, name)
-        scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False), is_locked=True)
-        self._tables.intend(ROW_EXCLUSIVE, table)
-        node = (
-            named_rows(scan, target.table_name)
-            if table.id != NO_ID
-            else routines.rows_of_view(scan, target.tables, QueryPlanner(target.tables, self._parameters, self._ids))
-        )
-        if self._tables.may_have_policies:
-            commands = (type(statement).__name__.upper(), *("SELECT",) * target.assumes_reads)
-            node = policies.visible(node, scan, commands, target.tables, self._ids)
-        node, source = target.rows(node, scan)
+        named, sources, where = statement.table, statement.sources, statement.where
+        commands = (type(statement).__name__.upper(), *("SELECT",) * target.assumes_reads)
+        scan, node, source = self._scanned(target, commands)
         scope, others = Scope((source,)), Scope()
         if sources:
             rows = self._queries.rows(sources)
@@ -479,6 +475,20 @@ class ChangePlanner:
             node = plan.Filter(node, self._is_current(scan, statement.current_of, target))
         return _ChangedRows(node, scan, scope, others)
 
+    def _scanned(self, target: Target, commands: Sequence[str]) -> tuple[plan.Scan, plan.QueryNode, Source]:
+        """The scan of the table, its rows that the policies of these commands allow, and their names."""
+        table, columns = target.table, self._ids.of_table(target.table, target.name)
+        scan = plan.Scan(table, columns, key=self._ids.column("(key)", TEXT, nullable=False), is_locked=True)
+        self._tables.intend(ROW_EXCLUSIVE, table)
+        node = (
+            named_rows(scan, target.table_name)
+            if table.id != NO_ID
+            else routines.rows_of_view(scan, target.tables, QueryPlanner(target.tables, self._parameters, self._ids))
+        )
+        if self._tables.may_have_policies:
+            node = policies.visible(node, scan, commands, target.tables, self._ids)
+        return scan, *target.rows(node, scan)
+
     def _is_current(self, scan: plan.Scan, cursor: ast.Identifier, target: Target) -> Expression:
         """WHERE CURRENT OF. In a routine, the cursor can be a variable."""
         if target.is_view or scan.table.id == NO_ID:
@@ -488,38 +498,28 @@ class ChangePlanner:
         name = variable if variable and variable.type in (REFCURSOR, TEXT) else Constant(cursor.name, TEXT)
         return is_current(scan, name, calls, self._tables)
 
-    # --- RETURNING ----------------------------------------------------------------------------------------------------
-
     def _returning(
-        self, items: Sequence[ast.SelectItem], scope: Scope, row: Sequence[PlanColumn], computed: Sequence[Pending]
-    ) -> plan.Returning | None:
-        """RETURNING, if there is one. `row` contains the columns of the changed rows."""
-        if not items:
-            return None
-        binder = self._queries.binder(scope, "RETURNING")
-        outputs = [output for item in items for output in outputs_of(item, scope, binder)]
-        values = tuple(binder.settled(output.value) for output in outputs)
-        columns = tuple(
-            replace(output, value=value).column(self._ids) for output, value in zip(outputs, values, strict=True)
-        )
-        pending = _with_needed(computed, values, binder.take_pending())
-        return plan.Returning(per_row(row, None, (values, pending), self._ids), columns)
+        self,
+        statement: ast.Update | ast.Delete,
+        target: Target,
+        changed: _ChangedRows,
+        own: tuple[Source, Sequence[Pending]],
+        new: Version | None,
+    ) -> tuple[plan.Returning | None, dict[PlanColumn, Expression]]:
+        """RETURNING, if there is one, and the columns that the input must have for it after the row and its key.
 
-
-def _returned(columns: Sequence[PlanColumn], returning: plan.Returning | None) -> list[PlanColumn]:
-    """Those of the columns that RETURNING uses. The others need not be read, or computed by a view."""
-    if returning is None:
-        return []
-    query = returning.values.query
-    used = columns_of(returning.values.values) if query is None else outer_columns(query)
-    return [column for column in columns if column in used]
-
-
-def _with_needed(computed: Sequence[Pending], values: Sequence[Expression], own: Sequence[Pending]) -> list[Pending]:
-    """The sub-queries of the values, after the computed columns of a view that any of them uses."""
-    if not computed:
-        return list(own)
-    return parted([*computed, *own], columns_of(values) | {each.column for each in own})[0]
+        Columns that it does not use need not be read, or computed by a view. `own` is the `Target.source` of the row.
+        """
+        if not statement.returning:
+            return None, {}
+        planner = ReturningPlanner(statement, target, changed.sources, self._queries, self._ids)
+        old, passed = planner.version("old"), {column: column for column in changed.source_columns()}
+        passed |= dict(zip(old.columns, changed.scan.columns, strict=True)) if old else {}
+        scope = side_by_side(Scope(own[:1]), changed.sources, statement.position)
+        row = (*(changed.scan.columns if new is None else new.columns), *passed)
+        returning = planner.planned(scope, own[1], row, old=old, new=new)
+        used = used_by(returning.values)
+        return returning, {column: ColumnValue(value) for column, value in passed.items() if column in used}
 
 
 def _names_xmax(items: Sequence[ast.SelectItem]) -> bool:

@@ -35,6 +35,7 @@ from mynode.relation.names import qualified, schema_of
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import Table, View
 from mynode.sql import plan
+from mynode.sql.binding import virtual_columns
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.derivation import as_implicit_type
 from mynode.sql.binding.names import VIRTUAL_SCHEMAS, TableNames, domain_named, resolve_type
@@ -289,9 +290,14 @@ class FromPlanner:
         ordinals = () if table.primary_key is None else table.primary_key.columns
         key = tuple(scan.table_columns[ordinal] for ordinal in ordinals)
         full_name = qualified(table.schema, table.name)
+        node = named_rows(scan, reference.table)
+        if self._tables.may_have_policies:
+            commands = ("SELECT", "UPDATE") if locking else ("SELECT",)
+            node = policies.visible(node, scan, commands, self._tables, self._ids)
+        node, row = virtual_columns.above(node, table, scan.table_columns, self._ids)
         source = Source(
             name,
-            scan.table_columns,
+            row,
             key,
             table.oid,
             row_key,
@@ -300,13 +306,7 @@ class FromPlanner:
             is_locked=scan.is_locked,
             rows_of=table,
         )
-        source = as_named(self._with_reads(source), reference)
-        node = named_rows(scan, reference.table)
-        if self._tables.may_have_policies:
-            node = policies.visible(
-                node, scan, ("SELECT", "UPDATE") if locking else ("SELECT",), self._tables, self._ids
-            )
-        return Rows(node, Scope((source,)))
+        return Rows(node, Scope((as_named(self._with_reads(source), reference),)))
 
     def _with_reads(self, source: Source) -> Source:
         if not isinstance(on := source.rows_of, (Table, View)) or not self._tables.counts_columns(on):

@@ -10,9 +10,10 @@ from mynode.relation.names import qualified
 from mynode.relation.roles import DELETE, INSERT, SELECT, UPDATE
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
+from mynode.sql.binding import virtual_columns
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.notes import current_notes, note_meaning
-from mynode.sql.binding.scope import Reads, Source
+from mynode.sql.binding.scope import ColumnIds, Reads, Source
 from mynode.sql.binding.subqueries import Pending
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.planning.from_clause import as_named
@@ -36,7 +37,10 @@ class Target:
 
     is_view = False
 
-    def __init__(self, table: Table, named: ast.NamedTable, tables: TableNames, relation: View | None = None) -> None:
+    def __init__(
+        self, table: Table, named: ast.NamedTable, tables: TableNames, ids: ColumnIds, relation: View | None = None
+    ) -> None:
+        self._ids = ids
         self.table = self.with_defaults = self.for_updates = table
         self.tables = tables
         self.is_read = self.assumes_reads = False
@@ -107,14 +111,24 @@ class Target:
         name: str | None = None,
     ) -> tuple[Source, list[Pending]]:
         """What expressions see of a row of the table, and the sub-queries that compute some of these columns."""
+        row, computed = virtual_columns.as_subqueries(self.table, row, self._ids)
+        return self._source_of(row, key, is_new=is_new, name=name), computed
+
+    def _source_of(
+        self, row: tuple[PlanColumn, ...], key: PlanColumn | None, *, is_new: bool = False, name: str | None = None
+    ) -> Source:
         oid, marker = self.table.id and self.table.oid, key if self.table.partitioning else None
         source = Source(self.name, row, oid=oid, qualified=self._qualified, marker=marker, is_new=is_new)
-        return self._as_named(replace(source, reads=self._reads(row)), name), []
+        return self._as_named(replace(source, reads=self._reads(row)), name)
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
         """Those of the scanned rows that the statement can change, and what expressions see of them."""
-        source, _ = self.source(scan.table_columns, scan.key)
-        return node, source if self.table.id == NO_ID else replace(source, row_key=scan.key, is_locked=True)
+        node, row = virtual_columns.above(node, self.table, scan.table_columns, self._ids)
+        return node, self.addressed(self._source_of(row, scan.key), scan)
+
+    def addressed(self, source: Source, scan: plan.Scan) -> Source:
+        """The source of scanned rows with their `ctid`, if they have one."""
+        return source if self.is_view or self.table.id == NO_ID else replace(source, row_key=scan.key, is_locked=True)
 
     def guards(self) -> tuple[plan.Guard, ...]:
         """The CHECK OPTIONs."""

@@ -20,7 +20,7 @@ from mynode.sql.planning.recursion import LastRows, in_order, refuse_recursive_c
 from mynode.sql.syntax import ast
 from mynode.values.types import RECORD
 
-PlanChange: TypeAlias = Callable[[ast.Change, QueryPlanner], plan.ChangePlan]
+PlanChange: TypeAlias = Callable[[ast.Modifying, QueryPlanner], plan.ChangePlan | plan.Merge]
 
 
 def with_changes(

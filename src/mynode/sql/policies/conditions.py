@@ -14,11 +14,12 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.roles import EVERYBODY, ROW_SECURITY, role_with
 from mynode.relation.schema import NO_ID, Table, View
 from mynode.sql import plan
+from mynode.sql.binding import virtual_columns
 from mynode.sql.binding.bound_trees import MissingObjectError
 from mynode.sql.binding.names import TableNames, use_types
 from mynode.sql.binding.privileges import current_role, denied, is_restricted, reached_here, role_today, table_today
 from mynode.sql.binding.scope import ColumnIds
-from mynode.sql.binding.subqueries import Pending, per_row, with_subqueries
+from mynode.sql.binding.subqueries import Pending, per_row, with_needed, with_subqueries
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction
@@ -32,7 +33,8 @@ class _Policies:
     """The policies of a table for the reader of `tables`, over one row. `pending` collects their sub-queries."""
 
     def __init__(self, table: Table, row: Sequence[PlanColumn], tables: TableNames, ids: ColumnIds) -> None:
-        self._table, self._row, self._tables, self._ids = table, row, tables, ids
+        self._table, self._tables, self._ids = table, tables, ids
+        self._row, self._virtual = virtual_columns.as_subqueries(table, row, ids)
         self.pending: list[Pending] = []
         self._given: list[tuple[bool, list[tuple[bool, View]]]] = []
 
@@ -116,7 +118,9 @@ class _Policies:
         inner.reader, inner.in_policies = self._tables.reader, (*self._tables.in_policies, table.key)
         with binding(condition, named, table, self._row, inner, self._ids) as binder:
             bound = binder.row_filter(select.where, "POLICY")
-        pending = binder.take_pending()
+        pending = with_needed(
+            [each for each in self._virtual if each not in self.pending], [bound], binder.take_pending()
+        )
         self.pending += map(subquery_asking_today, pending) if is_today else pending
         return asking_today(bound) if is_today else bound
 

@@ -49,4 +49,5 @@ from mynode.sql.routines.texts import default_text as default_text
 from mynode.sql.routines.texts import routine_named as routine_named
 from mynode.sql.routines.triggers import Firing as Firing
 from mynode.sql.routines.triggers import truncate as truncate
+from mynode.sql.routines.views import ViewWriter as ViewWriter
 from mynode.sql.routines.views import rows_of_view as rows_of_view

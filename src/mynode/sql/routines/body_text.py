@@ -62,9 +62,11 @@ class _BodyPrinter(QueryPrinter):
                 case ast.Delete():
                     text += f" DELETE FROM {table}{self._rows(node, ' USING ')}"
                 case ast.Merge():
-                    return text + f" MERGE INTO {table}{self._clauses(node)}"
+                    text += f" MERGE INTO {table}{self._clauses(node)}"
             if node.returning:
-                text += f"{self._clause(' RETURNING ', 1)}{self.items(node.returning, (), is_visible=True)}"
+                names = ", ".join(f"{kind.upper()} AS {_names([alias])}" for kind, alias in node.version_names)
+                text += self._clause(" RETURNING ", 1) + f"WITH ({names}) " * bool(names)
+                text += self.items(node.returning, (), is_visible=True)
         return text
 
     def _common_table(self, table: ast.CommonTable | ast.CommonChange) -> str:
@@ -82,8 +84,8 @@ class _BodyPrinter(QueryPrinter):
         named, relation = node.table, self.notes.relation(node.table.table)
         alias = self.unused(relation.name if named.known and named.known.qualified else named.alias or relation.name)
         self._in_sight |= {alias, "excluded"}
-        for source in self.notes.versions(named):
-            name = source.name if source.name == "excluded" else alias
+        for source in reversed(self.notes.versions(named)):  # `new` can have the same columns as the first.
+            name = alias if source.name == (named.alias or named.table.name) else source.name
             self._columns |= {column: (name, column.name) for column in source.row}
         self._name_sources(() if isinstance(node, ast.Insert) else node.sources)
         written = f" {'AS ' * isinstance(node, ast.Insert)}{quote_identifier(alias)}"
@@ -147,7 +149,7 @@ class _BodyPrinter(QueryPrinter):
         text = self._clause(" USING ", 2) + self._on_own_lines(map(self._source, node.sources))
         text += self._clause(" ON ", 2) + self.piece(node.condition).text
         for clause in node.clauses:
-            text += self._clause(f" WHEN {'NOT ' * (not clause.is_matched)}MATCHED", 2)
+            text += self._clause(f" WHEN {clause.match.value}", 2)
             text += self._clause(" AND ", 3) + self.piece(clause.condition).text if clause.condition else ""
             text += self._clause(" THEN ", 3)
             match clause.action:

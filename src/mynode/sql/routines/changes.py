@@ -22,7 +22,7 @@ from mynode.sql import plan
 from mynode.sql.execution.changes import finish, fires_before_statement
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.execution.foreign_keys import ForeignKeys
-from mynode.sql.execution.insert_or import changed_twice, conflict_finder
+from mynode.sql.execution.insert_or import changed_twice, conflict_finder, nothing_replaced
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.execution.row_checks import RowCheck, row_check
 from mynode.sql.execution.spool import Spool
@@ -32,8 +32,7 @@ from mynode.sql.plan.result import Completion
 from mynode.sql.routines.activation import running_in
 from mynode.sql.routines.queued_references import consequences_of
 from mynode.sql.routines.table_writer import TableWriter
-from mynode.sql.routines.triggers import Firing
-from mynode.values.records import Record
+from mynode.sql.routines.views import ViewWriter
 from mynode.values.types import Row
 
 
@@ -94,7 +93,7 @@ def change(
         if has_first and context.before is None:
             context.before = context.transaction.at_present()
         if rows is None or writer_for is None:
-            written = _instead(node, found(context), Firing(node.table, event, assigned, context), _is_copy(context))
+            written = _instead(node, found(context), ViewWriter(node.table, assigned, context), _is_copy(context))
         elif isinstance(node, plan.Insert):
             written = _inserted(node, found(context), rows, writer_for(context), on_conflict, context)
         else:
@@ -134,17 +133,18 @@ def _inserted(
             key = writer.add(row)
             if on_conflict is not None or context.unsettled is not None:
                 touched.add(key)
-            yield row if node.xmax is None else (*row, 0)
+            yield row + nothing_replaced(row) if node.replaced else row
         elif on_conflict is not None:
             if present in touched:
                 raise changed_twice()
             transaction.notes.need(present, FOR_NO_KEY_UPDATE)
             record = transaction.get(present)
-            for new in on_conflict([(*rows.read_again(transaction, present), *row)], context):
+            old = rows.read_again(transaction, present)
+            for new in on_conflict([(*old, *row)], context):
                 if (done := writer.update(present, record, new)) is not None:
                     touched.add(present)
                     touched.add(_key(done, -1))
-                    yield done[:-1] if node.xmax is None else (*done[:-1], 1)
+                    yield (*done[:-1], 1, *old, present) if node.replaced else done[:-1]
     writer.end()
 
 
@@ -174,18 +174,16 @@ def _is_copy(context: ExecutionContext) -> bool:
     return context.deferral is not None and context.deferral.is_copying and not running_in(context).activation.frames
 
 
-def _instead(node: plan.ChangePlan, found: Iterable[Row], firing: Firing, is_copy: bool) -> Iterator[Row]:
-    """The rows that the INSTEAD OF triggers of a view return. A row has its old values in the place of a key.
-
+def _instead(node: plan.ChangePlan, found: Iterable[Row], writer: ViewWriter, is_copy: bool) -> Iterator[Row]:
+    """The rows that the INSTEAD OF triggers of a view return.
     As in PostgreSQL, a COPY also counts the rows for which they return NULL.
     """
-    width = len(node.table.columns)
+    event, width = type(node).__name__.upper(), len(node.table.columns)
+    writer.begin(event)
     for row in found:
         pause_if_due()
-        old = row[width] if len(row) > width else None
-        new = None if isinstance(node, plan.Delete) else row[:width]
-        if (returned := firing.before(old.values if isinstance(old, Record) else None, new)) is not None:
-            yield returned + row[width:]
+        if (returned := writer.write(event, row)) is not None:
+            yield returned[:width] + row[width:]
         elif is_copy:
             yield row
-    firing.end()
+    writer.end()

@@ -249,7 +249,7 @@ class _Expansion:
                 return replace(node, entries=self._entries(node.entries))
             case ast.WholeRow() | ast.Field(name=None) if (row := self._row(node)) is not None:
                 return row[0]
-            case ast.Insert() | ast.Update() | ast.Delete() if node.table.table.name in self._tables:
+            case ast.Insert() | ast.Update() | ast.Delete() | ast.Merge() if node.table.table.name in self._tables:
                 name = node.table.table.name
                 raise FeatureNotSupportedError(f'relation "{name}" cannot be the target of a modifying statement')
             case ast.NamedTable(ast.TableName(None, name), alias, columns, position) if name in self._tables:

@@ -22,7 +22,7 @@ from mynode.relation.schema import Table
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.binding.stored_expressions import bind_when
+from mynode.sql.binding.stored_expressions import runnable_when
 from mynode.sql.catalog.objects import objects_of
 from mynode.sql.execution.acting import as_before
 from mynode.sql.execution.compiler import Compiler, RowsFunction
@@ -59,11 +59,13 @@ class _Ready:
         self.condition: RowsFunction | None = None
         if trigger.condition is not None:
             use_types(catalog)
-            condition, old, new = bound(trigger.condition, partial(bind_when, table), table.with_trigger(trigger))
+            condition, old, new = bound(trigger.condition, partial(runnable_when, table), table.with_trigger(trigger))
             self.condition = Compiler((*old, *new)).rows(condition, ())
         self._row = rows_of(table)
         self._not_computed = {
-            ordinal for ordinal, each in enumerate(table.columns) if each.generated and trigger.timing == "BEFORE"
+            ordinal
+            for ordinal, each in enumerate(table.columns)
+            if each.is_virtual or (each.generated and trigger.timing == "BEFORE")
         }
         self._function: Instance | Callable[[Row], Row] | None = None
         if routine is not None:

@@ -63,6 +63,7 @@ from mynode.sql.schema.column_types import (
 from mynode.sql.schema.defining import with_stored_default
 from mynode.sql.schema.foreign_keys import define_foreign_key, incompatible, parent_of
 from mynode.sql.schema.generated import (
+    check_virtual,
     generated_from,
     not_generated,
     refuse_default,
@@ -182,6 +183,9 @@ class _Alteration:
                 dropped = dict.fromkeys(_parts(table) - _parts(self._table), action.cascade) | dropped
         self._drop_defaults()
         table = self._table
+        check_virtual(replace(table, indexes=(*table.indexes, *self._indexes)))
+        virtual = (each for each in table.columns if each.is_virtual and each.not_null and each.slot in self._not_null)
+        self._checks += [each.null_constraint.name for each in virtual if each.null_constraint]
         rules = row_rules(
             replace(table, checks=tuple(each for each in table.checks if each.name in self._checks)), self._ids
         )
@@ -228,7 +232,8 @@ class _Alteration:
         """The ordinals of the columns that become NOT NULL, except those that are known to have no NULL."""
         known = never_null(self._before) if self._not_null else ()
         slots = self._not_null - {column.slot for column in known if column.slot not in self._values}
-        return tuple(at for at, column in enumerate(self._table.columns) if column.not_null and column.slot in slots)
+        slots &= {column.slot for column in self._table.columns if column.not_null and not column.is_virtual}
+        return tuple(at for at, column in enumerate(self._table.columns) if column.slot in slots)
 
     def _to_run(self, rules: plan.RowRules) -> plan.RowRules:
         """The rules that the change concerns. The others may be another role's code, and must not run as this one."""
@@ -328,7 +333,7 @@ class _Alteration:
         self._checks += [column.domain.name] if column.domain else []
         column = self._table.columns[-1]
         value = default_of(column, self._ids)
-        if is_volatile(value) or column.generated is not None:
+        if is_volatile(value) or (column.generated is not None and not column.is_virtual):
             self._rewrites = True
         if definition.generated is not None:
             self._table = with_generated(self._table, definition.name, definition.generated, self._ids)
@@ -439,10 +444,11 @@ class _Alteration:
         if column.generated is None:
             raise not_generated(self._table, action.column)
         self._table = with_generated(self._table, column.name, action.generated, self._ids)
-        self._values[column.slot] = Constant(None, column.type.base)  # The rewrite then generates it again.
+        self._values[column.slot] = Constant(None, column.type.base)  # A rewrite then generates it again.
         self._foreign_keys += self._references_of(ordinal, column, action.position)
         self._checks += [check.name for check in self._table.checks if not check.not_valid]
-        self._rewrites = True
+        self._not_null.add(column.slot)
+        self._rewrites |= not column.is_virtual
 
     def _set_default(self, action: ast.SetDefault) -> None:
         ordinal = self._ordinal(action.column)
@@ -507,6 +513,7 @@ class _Alteration:
             keeps_type = changed.type.oid == column.type.oid
             dependents.refuse_type_change(use, column.name, self._tables.catalog, keeps_type=keeps_type)
         self._change_column(ordinal, changed)
+        self._not_null.update([column.slot] * column.is_virtual)
         if whole_of(changed.type, changed.domain).identity != whole_of(column.type, column.domain).identity:
             self._table = with_own_definitions(self._table, ordinal, self._tables.catalog)
         self._checks += [changed.domain.name] if changed.domain else []

@@ -4,21 +4,44 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
+from typing import Final
 
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
+    InvalidColumnDefinitionError,
     InvalidObjectDefinitionError,
     PrerequisiteStateError,
     SqlSyntaxError,
 )
 from mynode.relation.definitions import OWN, Use, uses_in
-from mynode.relation.schema import Column, Table
+from mynode.relation.schema import FIRST_OID, Column, Table
 from mynode.sql.binding.bound_trees import own_columns
-from mynode.sql.binding.names import TableNames
+from mynode.sql.binding.names import TableNames, current_catalog
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import bind_generated
+from mynode.sql.catalog.definitions import columns_of
 from mynode.sql.schema.indexes import immutable
 from mynode.sql.syntax import ast
+from mynode.values.types import is_user_defined
+
+_STORE: Final = "Make the column STORED."
+
+
+def check_virtual(table: Table) -> None:
+    """Raises `FeatureNotSupportedError` if the table needs a stored value of a virtual column, as in PostgreSQL."""
+    for ordinal, column in enumerate(table.columns):
+        if not column.is_virtual:
+            continue
+        if column.domain is not None or is_user_defined(column.type.element or column.type):
+            message = f'virtual generated column "{column.name}" cannot have a user-defined type'
+            raise FeatureNotSupportedError(message, hint=_STORE)
+        for what, is_used in (
+            ("primary keys", table.primary_key is not None and ordinal in table.primary_key.columns),
+            ("indexes", any(ordinal in columns_of(table, index) for index in table.indexes)),
+            ("foreign key constraints", any(ordinal in key.columns for key in table.foreign_keys)),
+        ):
+            if is_used:
+                raise FeatureNotSupportedError(f"{what} on virtual generated columns are not supported", hint=_STORE)
 
 
 def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: ColumnIds) -> Table:
@@ -34,6 +57,8 @@ def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: 
         lambda node: bind_generated(node, column, table, row, ids),
         table,
     )
+    if column.is_virtual and any(use.oid - FIRST_OID in current_catalog().routines for use in uses_in(text)):
+        raise FeatureNotSupportedError("generation expression uses user-defined function", hint=_STORE)
     if Use(OWN) in uses_in(text):
         raise InvalidObjectDefinitionError("cannot use whole-row variable in column generation expression")
     for ordinal in own_columns(text, table):
@@ -59,7 +84,7 @@ def refuse_type_change(table: Table, ordinal: int, action: ast.SetType) -> None:
     """Raises `FeatureNotSupportedError` if a generated column uses the column, as in PostgreSQL."""
     name = table.columns[ordinal].name
     if table.columns[ordinal].generated is not None and action.using is not None:
-        raise SqlSyntaxError(
+        raise InvalidColumnDefinitionError(
             "cannot specify USING when altering type of generated column",
             detail=f'Column "{name}" is a generated column.',
             position=action.column.position,
@@ -86,6 +111,8 @@ def refuse_default(table: Table, column: Column, action: ast.SetDefault) -> None
 def without_expression(table: Table, ordinal: int, action: ast.DropExpression, tables: TableNames) -> Column:
     """Make a generated column ordinary, keeping its values. Raises `PrerequisiteStateError` if not generated."""
     column = table.columns[ordinal]
+    if column.is_virtual:
+        raise FeatureNotSupportedError("ALTER TABLE / DROP EXPRESSION is not supported for virtual generated columns")
     if column.generated is None:
         if not action.if_exists:
             raise not_generated(table, action.column)

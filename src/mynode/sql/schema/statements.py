@@ -36,6 +36,7 @@ from mynode.sql.schema import (
     analyze,
     comments,
     foreign_keys,
+    generated,
     indexes,
     like,
     schemas,
@@ -163,7 +164,9 @@ class Planner:
             case ast.DropView():
                 return views.drop_view(statement, self._tables)
             case ast.CreateIndex():
-                return indexes.plan_create_index(statement, self._tables)
+                planned = indexes.plan_create_index(statement, self._tables)
+                generated.check_virtual(replace(planned.table, indexes=tuple(filter(None, [planned.draft]))))
+                return planned
             case ast.DropIndex():
                 return indexes.plan_drop_index(statement, self._tables)
             case ast.CommentOn():
@@ -192,15 +195,15 @@ class Planner:
         match statement:
             case ast.Query():
                 return plan.Select(self._queries().query(statement))
-            case ast.Insert() | ast.Update() | ast.Delete():
+            case ast.Insert() | ast.Update() | ast.Delete() | ast.Merge():
                 return self._change(statement, self._queries())
-            case ast.Merge():
-                return MergePlanner(self._tables, self._parameters, self.ids, self._queries()).merge(statement)
             case ast.WithChanges():
                 return with_changes.with_changes(statement, self._queries(), self._change, self.ids)
         assert_never(statement)
 
-    def _change(self, statement: ast.Change, queries: QueryPlanner) -> plan.ChangePlan:
+    def _change(self, statement: ast.Modifying, queries: QueryPlanner) -> plan.ChangePlan | plan.Merge:
+        if isinstance(statement, ast.Merge):
+            return MergePlanner(self._tables, self._parameters, self.ids, queries).merge(statement)
         return ChangePlanner(self._tables, self._parameters, self.ids, queries).change(statement)
 
     def _queries(self) -> QueryPlanner:
@@ -246,6 +249,7 @@ class Planner:
         named = {constraint.name for constraint in statement.constraints if constraint.name is not None}
         keys = foreign_keys.foreign_keys(statement, table, self._tables, named | set(table.constraint_names()))
         table = replace(table, foreign_keys=keys, on_commit=statement.on_commit)
+        generated.check_virtual(table)
         return plan.CreateTable(like.completed(table, statement, self._tables), statement.if_not_exists)
 
     def _show_columns(self, name: ast.TableName) -> plan.Select:

@@ -34,12 +34,14 @@ _OF_RELATIONS: Final = frozenset(
 )
 
 
-def named_tables(query: ast.Query | ast.QueryBody | ast.Change, nesting: Nesting = Nesting.PLAIN) -> NamedTables:
+def named_tables(query: ast.Query | ast.QueryBody | ast.Modifying, nesting: Nesting = Nesting.PLAIN) -> NamedTables:
     """The tables and views that the query names, without the queries of its own WITH."""
     return _in_query(query, nesting, frozenset())
 
 
-def _in_query(query: ast.Query | ast.QueryBody | ast.Change, nesting: Nesting, common: frozenset[str]) -> NamedTables:
+def _in_query(
+    query: ast.Query | ast.QueryBody | ast.Modifying, nesting: Nesting, common: frozenset[str]
+) -> NamedTables:
     """`common` holds the names of the WITH queries in scope."""
     if not isinstance(query, ast.Query):
         yield from _below(query, nesting, common)

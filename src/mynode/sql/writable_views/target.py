@@ -21,6 +21,7 @@ from mynode.relation.names import qualified
 from mynode.relation.roles import SELECT
 from mynode.relation.schema import Identity, Table, View
 from mynode.sql import plan
+from mynode.sql.binding import virtual_columns
 from mynode.sql.binding.names import TableNames, find_column
 from mynode.sql.binding.privileges import current_role, reads_all
 from mynode.sql.binding.scope import ColumnIds, Source
@@ -58,8 +59,23 @@ def target_of(view: View, statement: ast.Change, tables: TableNames, ids: Column
     return (
         _Through(levels, names, statement.table, ids)
         if levels
-        else Target(view.as_table, statement.table, tables, view)
+        else Target(view.as_table, statement.table, tables, ids, view)
     )
+
+
+def target_of_merge(view: View, statement: ast.Merge, tables: TableNames, ids: ColumnIds) -> Target:
+    """The target that all actions share. Raises `FeatureNotSupportedError` if only some have INSTEAD OF triggers."""
+    actions = [replace(each.action, table=statement.table) for each in statement.clauses if each.action is not None]
+    first, *others = [target_of(view, action, tables, ids) for action in actions] or [
+        Target(view.as_table, statement.table, tables, ids, view)
+    ]
+    if any(each.table.key != first.table.key for each in others):
+        raise FeatureNotSupportedError(
+            f'cannot merge into view "{view.name}"',
+            detail="Only some of the actions have INSTEAD OF triggers.",
+            hint="Give the view a trigger for each action, or drop those that it has.",
+        )
+    return first
 
 
 class _Through(Target):
@@ -68,8 +84,8 @@ class _Through(Target):
     is_view = True
 
     def __init__(self, levels: list[Level], names: list[TableNames], named: ast.NamedTable, ids: ColumnIds) -> None:
-        super().__init__(levels[-1].below, named, names[-1], levels[0].view)
-        self._levels, self._names, self._ids = levels, names, ids
+        super().__init__(levels[-1].below, named, names[-1], ids, levels[0].view)
+        self._levels, self._names = levels, names
         self._view = levels[0].view
         self._qualified = None if named.alias else qualified(self._view.schema, self._view.name)
         self.table_name = levels[-1].named.table
@@ -184,11 +200,13 @@ class _Through(Target):
         is_new: bool = False,
         name: str | None = None,
     ) -> tuple[Source, list[Pending]]:
+        row, virtual = virtual_columns.as_subqueries(self.table, row, self._ids)
         lifted = list(self._lifted(row, key, with_conditions=False, is_new=is_new))
-        return self._source(lifted[-1][-1], name), [each for *_, computed, _ in lifted for each in computed]
+        return self._source(lifted[-1][-1], name), virtual + [each for *_, computed, _ in lifted for each in computed]
 
     def rows(self, node: plan.QueryNode, scan: plan.Scan) -> tuple[plan.QueryNode, Source]:
-        lifted = list(self._lifted(scan.table_columns, scan.key, with_conditions=True))
+        node, row = virtual_columns.above(node, self.table, scan.table_columns, self._ids)
+        lifted = list(self._lifted(row, scan.key, with_conditions=True))
         for level, names in zip(self._levels, self._names[1:], strict=True):
             if level.where is not None:  # The number of changed rows tells something about the columns in it.
                 names.need(SELECT, level.below)
@@ -201,8 +219,9 @@ class _Through(Target):
         options = [level.view.check_option for level in self._levels]
         if set(options) == {"NONE"}:
             return ()
-        row, checks, pending = self._ids.of_table(self.table, self.table.name), list[Expression](), list[Pending]()
-        for level, condition, own, computed, _ in self._lifted(row, with_conditions=True, is_new=True):
+        row, checks = self._ids.of_table(self.table, self.table.name), list[Expression]()
+        seen, pending = virtual_columns.as_subqueries(self.table, row, self._ids)
+        for level, condition, own, computed, _ in self._lifted(seen, with_conditions=True, is_new=True):
             option = options.pop()
             pending += (*own, *computed)
             if condition is not None and (option != "NONE" or "CASCADED" in options):

@@ -96,6 +96,10 @@ class Overriding(Enum):
     USER_VALUE = "USER VALUE"
 
 
+type VersionNames = tuple[tuple[str, Identifier], ...]
+"""`RETURNING WITH (OLD AS alias, NEW AS alias)`: `old` or `new`, each with its alias."""
+
+
 class Insert(Located):
     """`[WITH ...] INSERT INTO table [(columns)] [OVERRIDING ...] source [ON CONFLICT ...] [RETURNING returning]`.
 
@@ -114,6 +118,7 @@ class Insert(Located):
     common_tables: tuple[CommonTable, ...]
     position: int
     paths: tuple[tuple[PathStep, ...], ...] = ()
+    version_names: VersionNames = ()
 
 
 class Update(Located):
@@ -127,6 +132,7 @@ class Update(Located):
     common_tables: tuple[CommonTable, ...]
     position: int
     current_of: Identifier | None = None
+    version_names: VersionNames = ()
 
 
 class Delete(Located):
@@ -139,6 +145,7 @@ class Delete(Located):
     common_tables: tuple[CommonTable, ...]
     position: int
     current_of: Identifier | None = None
+    version_names: VersionNames = ()
 
 
 Change: TypeAlias = Insert | Update | Delete
@@ -152,7 +159,7 @@ class CommonChange(Located):
 
     name: str
     columns: tuple[Identifier, ...]
-    change: Change
+    change: Modifying
     position: int
     may_recur: bool = False
 
@@ -161,12 +168,20 @@ class WithChanges(Located):
     """A statement whose WITH contains other statements that change rows. `statement` itself has no `common_tables`."""
 
     tables: tuple[CommonTable | CommonChange, ...]
-    statement: Query | Change
+    statement: Query | Modifying
     position: int
 
 
+class Match(Enum):
+    """Which sides a row of MERGE's join has. The values are the words after WHEN."""
+
+    BOTH = "MATCHED"
+    SOURCE = "NOT MATCHED"
+    TARGET = "NOT MATCHED BY SOURCE"
+
+
 class MergeClause(Located):
-    """`WHEN [NOT] MATCHED [AND condition] THEN action`.
+    """`WHEN [NOT] MATCHED [BY {SOURCE | TARGET}] [AND condition] THEN action`.
 
     Attributes:
         action: None for DO NOTHING. It has only its assignments, or its columns and one row of values.
@@ -176,10 +191,16 @@ class MergeClause(Located):
     condition: Expression | None
     action: Change | None
     position: int
+    by_source: bool = False
+
+    @property
+    def match(self) -> Match:
+        """The rows to which it applies."""
+        return Match.BOTH if self.is_matched else Match.TARGET if self.by_source else Match.SOURCE
 
 
 class Merge(Located):
-    """`[WITH common_tables] MERGE INTO table USING sources ON condition clauses`."""
+    """`[WITH common_tables] MERGE INTO table USING sources ON condition clauses [RETURNING returning]`."""
 
     table: NamedTable
     sources: tuple[TableReference, ...]
@@ -187,3 +208,8 @@ class Merge(Located):
     clauses: tuple[MergeClause, ...]
     position: int
     common_tables: tuple[CommonTable, ...] = ()
+    returning: tuple[SelectItem, ...] = ()
+    version_names: VersionNames = ()
+
+
+Modifying: TypeAlias = Change | Merge

@@ -40,7 +40,7 @@ def parse_copy(cursor: Cursor, parse_statement: Callable[[Cursor], ast.DataState
         with cursor.without_parameters():
             statement = parse_statement(cursor)
         last = statement.statement if isinstance(statement, ast.WithChanges) else statement
-        if isinstance(last, ast.Merge) or (not isinstance(last, ast.Query) and not last.returning):
+        if not isinstance(last, ast.Query) and not last.returning:
             raise FeatureNotSupportedError("COPY query must have a RETURNING clause", position=query_position)
         query = cursor.text_since(query_position)
         cursor.expect(")")

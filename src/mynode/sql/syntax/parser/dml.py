@@ -38,7 +38,8 @@ def parse_insert(cursor: Cursor) -> ast.Insert:
     conflict_position = cursor.token.position
     on_conflict = _parse_on_conflict(cursor, conflict_position) if cursor.accept_words("ON", "CONFLICT") else None
     table = ast.NamedTable(name, alias, (), name.position)
-    return ast.Insert(table, columns, overriding, source, on_conflict, _parse_returning(cursor), (), position, paths)
+    returning, names = parse_returning(cursor)
+    return ast.Insert(table, columns, overriding, source, on_conflict, returning, (), position, paths, names)
 
 
 def parse_overriding(cursor: Cursor) -> ast.Overriding:
@@ -131,7 +132,8 @@ def parse_update(cursor: Cursor) -> ast.Update:
     assignments = parse_set(cursor)
     sources = parse_sources(cursor) if cursor.accept("FROM") else ()
     where, current_of = _parse_rows(cursor)
-    return ast.Update(table, assignments, sources, where, _parse_returning(cursor), (), position, current_of)
+    returning, names = parse_returning(cursor)
+    return ast.Update(table, assignments, sources, where, returning, (), position, current_of, names)
 
 
 def parse_delete(cursor: Cursor) -> ast.Delete:
@@ -141,7 +143,8 @@ def parse_delete(cursor: Cursor) -> ast.Delete:
     table = parse_changed_table(cursor)
     sources = parse_sources(cursor) if cursor.accept("USING") else ()
     where, current_of = _parse_rows(cursor)
-    return ast.Delete(table, sources, where, _parse_returning(cursor), (), position, current_of)
+    returning, names = parse_returning(cursor)
+    return ast.Delete(table, sources, where, returning, (), position, current_of, names)
 
 
 # --- shared parts ---------------------------------------------------------------------------------------------------
@@ -215,5 +218,17 @@ def _parse_rows(cursor: Cursor) -> tuple[ast.Expression | None, ast.Identifier |
     return None, ast.Identifier(name.value, name.position)
 
 
-def _parse_returning(cursor: Cursor) -> tuple[ast.SelectItem, ...]:
-    return parse_select_list(cursor) if cursor.accept("RETURNING") else ()
+def parse_returning(cursor: Cursor) -> tuple[tuple[ast.SelectItem, ...], ast.VersionNames]:
+    """`[RETURNING [WITH ({OLD | NEW} AS alias, ...)] item, ...]`."""
+    if not cursor.accept("RETURNING"):
+        return (), ()
+    names: dict[str, ast.Identifier] = {}
+    if cursor.accept("WITH"):
+        while cursor.accept("," if names else "("):
+            position = cursor.token.position
+            if (kind := cursor.expect_word("OLD", "NEW").lower()) in names:
+                raise SqlSyntaxError(f"{kind.upper()} cannot be specified multiple times", position=position)
+            cursor.expect("AS")
+            names[kind] = parse_column(cursor)
+        cursor.expect(")" if names else "(")
+    return parse_select_list(cursor), tuple(names.items())

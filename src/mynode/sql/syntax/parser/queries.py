@@ -69,7 +69,7 @@ def parse_with(cursor: Cursor) -> tuple[ast.CommonTable, ...]:
 
 
 def parse_with_changes(
-    cursor: Cursor, changes: Mapping[str, Callable[[Cursor], ast.Change]]
+    cursor: Cursor, changes: Mapping[str, Callable[[Cursor], ast.Modifying]]
 ) -> tuple[ast.CommonTable | ast.CommonChange, ...]:
     """Like `parse_with`, but also accepts statements that change rows.
 
@@ -84,7 +84,7 @@ def parse_with_changes(
 
 
 def _parse_common_table(
-    cursor: Cursor, may_recur: bool, changes: Mapping[str, Callable[[Cursor], ast.Change]]
+    cursor: Cursor, may_recur: bool, changes: Mapping[str, Callable[[Cursor], ast.Modifying]]
 ) -> ast.CommonTable | ast.CommonChange:
     name = cursor.name("a query name")
     columns = parse_columns(cursor) if cursor.symbol == "(" else ()
@@ -97,13 +97,12 @@ def _parse_common_table(
     cursor.expect("(")
     start = cursor.token.position
     inner = parse_with(cursor) if changes and cursor.symbol == "WITH" else ()
-    if cursor.symbol in changes:
-        change = replace(changes[cursor.symbol](cursor), common_tables=inner)
+    word = "MERGE" if cursor.token.value == "merge" else cursor.symbol
+    if word in changes:
+        change = replace(changes[word](cursor), common_tables=inner)
         cursor.expect(")")
         return ast.CommonChange(name.value, columns, change, name.position, may_recur)
-    if cursor.token.value == "merge":
-        raise cursor.unsupported("MERGE in WITH is")
-    if cursor.symbol in ("INSERT", "UPDATE", "DELETE"):
+    if word in ("INSERT", "UPDATE", "DELETE", "MERGE"):
         raise FeatureNotSupportedError(
             "WITH clause containing a data-modifying statement must be at the top level", position=name.position
         )

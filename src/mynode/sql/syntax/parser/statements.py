@@ -111,10 +111,8 @@ def _parse_with(cursor: Cursor) -> ast.DataStatement:
     """`WITH ... {query | INSERT ... | UPDATE ... | DELETE ...}`."""
     position = cursor.token.position
     tables = parse_with_changes(cursor, _CHANGES)
-    parse_change = _CHANGES.get(cursor.symbol)
+    parse_change = _CHANGES.get(_first_word(cursor))
     common_tables = tuple(table for table in tables if isinstance(table, ast.CommonTable))
-    if cursor.token.value == "merge" and len(common_tables) == len(tables):
-        return replace(merge.parse_merge(cursor, common_tables), position=position)
     if len(common_tables) < len(tables):
         return ast.WithChanges(tables, (parse_change or parse_query)(cursor), position)
     if parse_change is None:
@@ -147,7 +145,7 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
     return ast.Explain(statement, options, position)
 
 
-def _parse_merge(cursor: Cursor) -> ast.DataStatement:
+def _parse_merge(cursor: Cursor) -> ast.Merge:
     return merge.parse_merge(cursor)  # A table that named this function would load its module.
 
 
@@ -212,10 +210,11 @@ def _parse_deallocate(cursor: Cursor) -> ast.Deallocate:
     return ast.Deallocate(None if cursor.accept("ALL") else cursor.name("a statement name").value, position)
 
 
-_CHANGES: Final[dict[str, Callable[[Cursor], ast.Insert | ast.Update | ast.Delete]]] = {
+_CHANGES: Final[dict[str, Callable[[Cursor], ast.Modifying]]] = {
     "INSERT": parse_insert,
     "UPDATE": parse_update,
     "DELETE": parse_delete,
+    "MERGE": _parse_merge,
 }
 _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     "SELECT": parse_query,
@@ -223,7 +222,6 @@ _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     "WITH": _parse_with,
     "(": parse_query,
     "TABLE": parse_query,
-    "MERGE": _parse_merge,
     **_CHANGES,
 }
 _Explained: TypeAlias = (

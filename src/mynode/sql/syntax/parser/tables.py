@@ -434,7 +434,7 @@ def _parse_column_constraint(cursor: Cursor, column: _Column, constraints: list[
 
 
 def _parse_generated(cursor: Cursor, column: _Column) -> None:
-    """`{ALWAYS | BY DEFAULT} AS {IDENTITY | (expression) STORED}` after GENERATED."""
+    """`{ALWAYS | BY DEFAULT} AS {IDENTITY | (expression) [VIRTUAL | STORED]}` after GENERATED."""
     kind = parse_identity_kind(cursor)
     cursor.expect("AS")
     if cursor.symbol != "(":
@@ -448,9 +448,9 @@ def _parse_generated(cursor: Cursor, column: _Column) -> None:
     if column.generated is not None:
         raise _conflict("multiple generation clauses specified", column)
     column.generated = parse_parenthesized(cursor)
-    if cursor.token.value != "stored":
-        raise cursor.unsupported("generated columns without STORED are")
-    cursor.advance()
+    column.is_virtual = cursor.token.value != "stored"
+    if cursor.token.value in ("stored", "virtual"):
+        cursor.advance()
 
 
 def _refuse_two_values(column: _Column) -> None:
