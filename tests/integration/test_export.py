@@ -92,8 +92,8 @@ ALTER TABLE public."A tree" ADD CONSTRAINT "A tree_city_fkey" FOREIGN KEY (city)
 CREATE VIEW public.z_view AS SELECT id,
     name
    FROM public.city
-  WHERE (city.id > 1);
-CREATE VIEW public.a_view AS SELECT z_view.name
+  WHERE (id > 1);
+CREATE VIEW public.a_view AS SELECT name
    FROM public.z_view;
 RESET search_path;
 """  # noqa: E501
