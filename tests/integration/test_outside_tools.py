@@ -41,18 +41,23 @@ def resets_statements(connection):
 def finds_rows_by_binary_addresses(connection):
     def addresses(query):
         result = connection.execute(query, binary=True).pgresult
-        return ["({},{})".format(*struct.unpack(">IH", result.get_value(row, 0))) for row in range(result.ntuples)]
+        return ["({},{})".format(*struct.unpack(">iH", result.get_value(row, 0))) for row in range(result.ntuples)]
 
     connection.execute(
         "CREATE TABLE t (id bigint PRIMARY KEY, n int); INSERT INTO t VALUES (0), (7), (2147483647), (-1)"
     )
     found = addresses("SELECT ctid FROM t WHERE id >= 0")
-    change = "UPDATE t SET n = 1 FROM unnest(%s::text[]) AS address WHERE ctid = address::tid"
+    change = "UPDATE t SET n = 1 FROM unnest(%s::text[]) AS address WHERE ctid = quote_literal(address)::tid"
     assert [connection.execute(change, [found]).rowcount for _ in range(2)] == [3, 0]
     (seventh,) = addresses("SELECT ctid FROM t WHERE id = 7")
     assert connection.execute(f"DELETE FROM t WHERE ctid IN ('{seventh}') RETURNING id").fetchall() == [(7,)]
     with pytest.raises(psycopg.errors.FeatureNotSupported):
         addresses("SELECT ctid FROM t")
+    connection.execute(
+        "CREATE TABLE keyless AS SELECT 1 AS n FROM generate_series(1, 3); INSERT INTO keyless VALUES (1)"
+    )
+    found = addresses("SELECT ctid FROM keyless")[1:]
+    assert connection.execute("DELETE FROM keyless WHERE ctid = ANY (%s::tid[])", [found]).rowcount == 3
     pages = "SELECT count(*) FROM t WHERE ctid BETWEEN %s::tid AND %s::tid"
     ranges = [("(0,0)", "(1000,0)"), ("(1000,0)", "(10000,0)"), ("(10000,0)", "(4294967295,0)")]
     assert [connection.execute(pages, each).fetchone()[0] for each in ranges] == [3, 0, 0]
