@@ -102,3 +102,23 @@ def test_ids_continue_after_restores():
     assert note not in once
     assert id_of(10**15, once[ID_OFFSET]) == id_of(50, None) + 1
     assert id_of(2 * 10**15, twice[ID_OFFSET]) == id_of(10**15 + 9, once[ID_OFFSET]) + 1
+
+
+async def test_a_reader_of_an_outbox_waits_for_ids_that_other_nodes_have_taken(nursery, autojump_clock):
+    table = "CREATE TABLE outbox (xact xid8 DEFAULT pg_current_xact_id(), event TEXT)"
+    settled = "SELECT event FROM outbox WHERE xact < pg_snapshot_xmin(pg_current_snapshot()) ORDER BY xact"
+    async with users(nursery, table) as (cluster, (a, b, c)):
+        await a("INSERT INTO outbox (event) VALUES ('first')")
+        [slow] = await b("BEGIN", "INSERT INTO outbox (event) VALUES ('slow') RETURNING xact::text")
+        await a("INSERT INTO outbox (event) VALUES ('fast')")
+        assert await c("BEGIN ISOLATION LEVEL REPEATABLE READ", settled) == ["first"]
+        await b("COMMIT")
+        assert await c(settled) == ["first"]
+        assert await c("SELECT pg_snapshot_xip(pg_current_snapshot())::text") == [slow]
+        assert await c("COMMIT", settled) == ["first", "slow", "fast"]
+        await b("BEGIN", "SELECT txid_current()", "ROLLBACK", "INSERT INTO outbox (event) VALUES ('last')")
+        assert await a(settled) == ["first", "slow", "fast", "last"]
+        await cluster.crash(b.node)
+        waiting = await a.waits(settled)
+        await cluster.start(b.node)
+        assert len(await waiting.result(within_s=30)) == 4

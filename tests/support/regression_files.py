@@ -157,6 +157,7 @@ class _Ready:
 
 def _run_file(statements):
     session = _Ready.database.session()
+    session.can_wait = True
     for sql in SETTINGS:
         session.execute(sql)
     answers = []

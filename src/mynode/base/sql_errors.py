@@ -589,6 +589,18 @@ class InvalidSavepointError(SqlError):
     sqlstate = "3B001"
 
 
+class EmptyStringError(SqlError):
+    sqlstate = "2200F"
+
+
+class InvalidSampleSeedError(SqlError):
+    sqlstate = "2202G"
+
+
+class InvalidSampleSizeError(SqlError):
+    sqlstate = "2202H"
+
+
 class JsonPathError(SqlError):
     """A JSON path does not fit the document. Predicates, `silent` and `@?` treat these errors as unknown."""
 

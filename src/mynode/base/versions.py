@@ -14,6 +14,7 @@
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
 |        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |
+|        |         | TABLESAMPLE in definitions; the request `FindOpenIndexes`                    |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.

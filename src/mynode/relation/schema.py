@@ -764,6 +764,12 @@ class Locale(Frozen):
     ctype: str = "C.UTF-8"
     icu: str | None = None
     rules: str = DEFAULT_COLLATION.rules
+    builtin: str | None = None
+
+    @property
+    def provider(self) -> str:
+        """`icu`, `builtin` or `libc`."""
+        return "icu" if self.icu is not None else "builtin" if self.builtin else "libc"
 
 
 class Database(Frozen):

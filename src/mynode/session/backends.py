@@ -27,8 +27,9 @@ from mynode.session.settings import Settings
 from mynode.session.signals import Signal
 from mynode.session.state import SessionState
 from mynode.session.statistics import Statistics
+from mynode.session.taken_ids import TakenIds, combined
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.backends import BackendRow, OpenIndexes
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.held_locks import HeldLocks
@@ -119,6 +120,7 @@ class Backends:
         self.node_id = node_id
         self.statistics = statistics
         self.listeners = Listeners()
+        self.taken_ids = TakenIds()
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
@@ -191,6 +193,7 @@ class Backend:
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client = ClientState()
+        self.has_ids = False
         self.is_terminated = False
         """From `terminate` until a statement has ended."""
         self.session: SessionId = b""
@@ -232,6 +235,7 @@ class Backend:
     def end(self) -> None:
         """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""
         self._backends.by_pid.pop(self.pid, None)
+        self.end_ids(0)
         self._reset_callbacks()
         if self.listener is not None:
             self.listener.end(ShuttingDownError.of_node())
@@ -250,6 +254,31 @@ class Backend:
     def leave_database(self) -> None:
         """A session that goes on after `terminate` must enter its database again."""
         self.database, self._data.needs_defaults = "", True
+
+    # --- ids of transactions -----------------------------------------------------------------------------------------
+
+    def take_index(self, take: Callable[[], int]) -> int:
+        """The result of `take`, which counts as running until `end_ids`."""
+        ids, view = self._backends.taken_ids, self.newest_view()
+        ids.awaited[self.pid] = 0 if view is None else view.version + 1
+        try:
+            index = take()
+        finally:
+            del ids.awaited[self.pid]
+        ids.running.setdefault(self.pid, []).append(index)
+        self.has_ids = True
+        return index
+
+    def end_ids(self, version: Version) -> None:
+        """The session has no transaction any more. It has committed at this version, or at one that the node has."""
+        if self.has_ids:
+            view, self.has_ids = self.newest_view(), False
+            self._backends.taken_ids.end(self.pid, max(version, 0 if view is None else view.version))
+
+    def open_indexes(self, version: Version) -> OpenIndexes:
+        """See `SessionBackend`."""
+        backends = self._backends
+        return combined((*backends.host.open_indexes_elsewhere(version), backends.taken_ids.open_at(version)))
 
     # --- locks --------------------------------------------------------------------------------------------------------
 

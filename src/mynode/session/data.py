@@ -309,7 +309,7 @@ class SessionData:
 
     def take_index(self) -> int:
         """See `SessionSettings.take_index`."""
-        return in_place(take_index())
+        return self.backend.take_index(lambda: in_place(take_index()))
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""

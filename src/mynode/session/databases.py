@@ -40,7 +40,7 @@ LEAVING_S: Final = 5.0
 _POLL_S: Final = 0.05
 _LIMIT: Final = Integer("", -1, MAX_INTEGER)
 _UTF8: Final = ("utf8", "utf-8", "unicode", "6")
-_OF_LOCALES: Final = ("lc_collate", "lc_ctype", "locale", "locale_provider", "icu_locale")
+_OF_LOCALES: Final = ("lc_collate", "lc_ctype", "locale", "locale_provider", "icu_locale", "builtin_locale")
 
 
 def change_databases(change: ast.DatabaseControl, context: ExecutionContext, backend: Backend) -> Completion:

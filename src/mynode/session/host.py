@@ -8,7 +8,7 @@ from mynode.base.ids import NodeId, Version
 from mynode.base.pausing import NodeRequest
 from mynode.mvcc.view import ReadView
 from mynode.session.tracing import Trace
-from mynode.sql.functions.backends import BackendRow
+from mynode.sql.functions.backends import BackendRow, OpenIndexes
 from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
 
 
@@ -32,6 +32,10 @@ class Host:
 
     def sessions_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
         """Wait for the rows of other nodes' sessions: all of them, or the one with this process id."""
+        return ()
+
+    def open_indexes_elsewhere(self, version: Version) -> Sequence[OpenIndexes]:
+        """Wait for `TakenIds.open_at` of all other nodes. Raises `NoQuorumError` if one does not answer."""
         return ()
 
     def signal_elsewhere(self, pid: int, terminates: bool) -> bool:

@@ -744,6 +744,8 @@ class Runner:
             completion = replace(completion, notices=data.state.settings.effective.wanted(completion.notices))
         if data.backend.listener is not None:
             data.backend.settle()
+        if data.backend.has_ids and data.block is None:
+            data.backend.end_ids(version)
         settings = data.state.settings
         return StatementReply(
             self.session_id,

@@ -107,7 +107,8 @@ _ADDITIONS: Final = (
 )
 """Extensions and text search objects."""
 _COLLATIONS: Final = """SELECT format('CREATE COLLATION %s.%I (PROVIDER = %s, %s, DETERMINISTIC = %s)',
-        collnamespace::regnamespace, collname, CASE collprovider WHEN 'i' THEN 'icu' ELSE 'libc' END,
+        collnamespace::regnamespace, collname,
+        CASE collprovider WHEN 'i' THEN 'icu' WHEN 'c' THEN 'libc' ELSE 'builtin' END,
         CASE WHEN collctype <> collcollate THEN format('LC_COLLATE = %L, LC_CTYPE = %L', collcollate, collctype)
             ELSE format('LOCALE = %L', coalesce(colllocale, collcollate)) END,
         collisdeterministic::text)

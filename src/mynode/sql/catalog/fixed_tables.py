@@ -243,14 +243,14 @@ def _databases(objects: CatalogObjects) -> Iterator[Row]:
             database.name,
             database.owner,
             _UTF8,
-            "c" if database.locale.icu is None else "i",
+            {"libc": "c", "icu": "i", "builtin": "b"}[database.locale.provider],
             database.is_template,
             database.allows_connections,
             database.connection_limit,
             DEFAULT_TABLESPACE,
             database.locale.collate,
             database.locale.ctype,
-            database.locale.icu,
+            database.locale.builtin or database.locale.icu,
             access_list(database, objects),
         )
 

@@ -456,8 +456,9 @@ class QueryPrinter(ExpressionPrinter):
                 text = f"({self._joins(reference)})" if self.pretty else self._joins(reference)
         elif isinstance(reference, ast.NamedTable):
             text = self.table_text(reference.table)
-            if alias == reference.table.name and not _has_alias(reference) and not lists_columns:
-                return text
+            if alias != reference.table.name or _has_alias(reference) or lists_columns:
+                text += f" {quote_identifier(alias)}" + f"({', '.join(columns)})" * lists_columns
+            return text if reference.sample is None else text + self._sample(reference.sample)
         elif isinstance(reference, ast.DerivedTable):
             text = f"{'LATERAL ' * reference.lateral}({self.whole(reference.query, (), is_visible=True)})"
         else:
@@ -470,6 +471,10 @@ class QueryPrinter(ExpressionPrinter):
             ] or columns
             lists_columns = True
         return f"{text} {quote_identifier(alias)}" + f"({', '.join(columns)})" * lists_columns
+
+    def _sample(self, sample: ast.Sample) -> str:
+        seed = "" if sample.seed is None else f" REPEATABLE ({self.piece(sample.seed).text})"
+        return f" TABLESAMPLE {sample.method} ({self.piece(sample.percent).text}){seed}"
 
     def table_text(self, name: ast.TableName) -> str:
         """The name of a relation or of a query of WITH."""

@@ -5,6 +5,7 @@
 | `ascii`   | "C", "POSIX", "ucs_basic"     | `éß`          | `I`                 |
 | none      | the default, others of libc   | `Éß`          | `I`                 |
 | `turkish` | libc's for Turkish and Azeri  | `Éß`          | `İ`                 |
+| `full`    | "pg_unicode_fast"             | `ÉSS`         | `I`                 |
 | `icu`     | those of ICU                  | `ÉSS`         | `I`, or `İ` for `tr` |
 """
 
@@ -19,6 +20,7 @@ from typing import Final
 from mynode.base.interned import interned
 from mynode.base.limits import PORTION
 from mynode.base.pausing import pause_if_due
+from mynode.sql.collations.locales import UNICODE_FAST
 from mynode.sql.functions import regular_expressions
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.like_escape import like_escape
@@ -30,7 +32,7 @@ from mynode.values.types import TEXT, Collating
 
 type _Change = Callable[[str], str]
 
-CASES: Final = frozenset(("lower", "upper", "initcap"))
+CASES: Final = frozenset(("lower", "upper", "initcap", "casefold"))
 ANY_CASE: Final = frozenset(("ilike", "~~*", "!~~*"))
 _TURKISH: Final = ("tr", "az")
 _OWN_CASES: Final = (*_TURKISH, "lt", "el", "hy", "nl")
@@ -81,19 +83,34 @@ def _by_icu(case: str, language: str, simple: _Change | None, text: str) -> str:
     return simple(text) if simple and text.isascii() else _by_words(partial(icu.with_case, case, language), text)
 
 
+def _ascii_lower(text: str) -> str:
+    return change(text, lambda part: part.encode().lower().decode(), "")
+
+
+def _full_initials(text: str) -> str:
+    return _WORD.sub(lambda word: word[0].capitalize(), text)
+
+
+def _full_fold(language: str, text: str) -> str:
+    return change(text.replace("I", "ı").replace("İ", "i") if language in _TURKISH else text, str.casefold, "")
+
+
 def _changes(kind: str, language: str) -> Mapping[str, _Change]:
     if kind == "ascii":
         return {
-            "lower": partial(change, work=lambda text: text.encode().lower().decode(), nothing=""),
+            "lower": _ascii_lower,
+            "casefold": _ascii_lower,
             "upper": partial(change, work=lambda text: text.encode().upper().decode(), nothing=""),
             "initcap": partial(_by_words, _ascii_initials),
         }
     if kind == "turkish":
-        return {"lower": _turkish_lower, "upper": _turkish_upper, "initcap": partial(_by_words, _turkish_initials)}
+        initials = partial(_by_words, _turkish_initials)
+        return {"lower": _turkish_lower, "casefold": _turkish_lower, "upper": _turkish_upper, "initcap": initials}
     return {
         "lower": partial(_by_icu, "Lower", language, None if language in _TURKISH else lower),
+        "casefold": partial(_full_fold, language),
         "upper": partial(_by_icu, "Upper", language, None if language in _TURKISH else upper),
-        "initcap": partial(_by_icu, "Title", language, None),
+        "initcap": partial(_by_words, _full_initials) if kind == "full" else partial(_by_icu, "Title", language, None),
     }
 
 
@@ -105,6 +122,8 @@ def kind_of(collation: Collating) -> tuple[str, str]:
     language = re.split(r"[-_@.]", locale)[0].lower()
     if provider != "c":
         return "icu", language if language in _OWN_CASES else ""
+    if locale == UNICODE_FAST:
+        return "full", ""
     return "ascii" if locale == "C" else "turkish" if language in _TURKISH else "", ""
 
 

@@ -6,10 +6,14 @@ import re
 from functools import cache
 from typing import Final
 
+from mynode.base.sql_errors import WrongObjectTypeError
 from mynode.values.extended import icu
 
 LIBC: Final = "c"
 ICU: Final = "i"
+BUILTIN: Final = "b"
+UNICODE_FAST: Final = "PG_UNICODE_FAST"
+_OF_BUILTIN: Final = {"C": "C", "C.UTF-8": "C.UTF-8", "C.UTF8": "C.UTF-8", UNICODE_FAST: UNICODE_FAST}
 _LOCALE: Final = re.compile(
     r"(?P<name>(?P<language>[a-z]*)(?:[-_](?P<region>[a-z]{2})\b)?[-\w]*)(?:\.utf-?8)?(?P<options>@[-\w=;,]*)?",
     re.ASCII | re.IGNORECASE,
@@ -33,6 +37,15 @@ def is_known(locale: str, provider: str) -> bool:
     return has_region and language in _languages()
 
 
+def of_builtin(locale: str) -> str:
+    """The usual name of a locale of the provider `builtin`. Raises `WrongObjectTypeError`."""
+    if locale not in _OF_BUILTIN:
+        raise WrongObjectTypeError(
+            f'invalid locale name "{locale}" for builtin provider', hint=f"Use C, C.UTF-8 or {UNICODE_FAST}."
+        )
+    return _OF_BUILTIN[locale]
+
+
 def _for_icu(locale: str) -> str:
     """The name without an encoding, and without a modifier of libc such as `@euro`. Empty for "C"."""
     found = _LOCALE.fullmatch(locale)
@@ -43,6 +56,8 @@ def _for_icu(locale: str) -> str:
 
 def rules_of(provider: str, locale: str, ctype: str | None = None, *, is_deterministic: bool = True) -> str:
     """The rules of a locale that `is_known`. For libc, `ctype` can name another one for the case of letters."""
+    if provider == BUILTIN:
+        return f"c:C:{locale}"
     if provider == ICU:
         return f"{'i' if is_deterministic else 'n'}:{_for_icu(locale) or 'en-US-u-va-posix'}"
     ctype = locale if ctype is None else ctype

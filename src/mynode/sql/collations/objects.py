@@ -10,7 +10,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedErr
 from mynode.relation.extensions import Additions, Collation
 from mynode.relation.names import INTERNAL, full_path, real_schema
 from mynode.sql.binding.derivation import implicit
-from mynode.sql.collations.locales import ICU, LIBC, rules_of
+from mynode.sql.collations.locales import BUILTIN, ICU, LIBC, UNICODE_FAST, rules_of
 from mynode.sql.functions.additions import current_additions
 from mynode.sql.functions.formatting import quote_identifier
 from mynode.sql.syntax import ast
@@ -51,7 +51,11 @@ def _built_in(oid: int, name: str) -> Collation:
     return Collation(oid, INTERNAL, name, provider, locale, rules_of(provider, locale))
 
 
-_BUILT_IN: Final = tuple(_built_in(*each) for each in enumerate(_NAMES, _FIRST_OID))
+_BUILT_IN: Final = (
+    *(_built_in(*each) for each in enumerate(_NAMES, _FIRST_OID)),
+    Collation(811, INTERNAL, "pg_c_utf8", BUILTIN, "C.UTF-8", rules_of(BUILTIN, "C.UTF-8")),
+    Collation(6411, INTERNAL, "pg_unicode_fast", BUILTIN, UNICODE_FAST, rules_of(BUILTIN, UNICODE_FAST)),
+)
 _FIXED: Final = tuple(Collation(each.oid, INTERNAL, name, rules=each.rules) for name, each in FIXED_COLLATIONS.items())
 
 

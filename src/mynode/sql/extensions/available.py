@@ -13,6 +13,7 @@ AVAILABLE: Final = {
     "btree_gin": ("1.3", "support for indexing common datatypes in GIN"),
     "btree_gist": ("1.8", "support for indexing common datatypes in GiST"),
     "citext": ("1.8", "data type for case-insensitive character strings"),
+    "fuzzystrmatch": ("1.2", "determine similarities and distance between strings"),
     "hstore": ("1.8", "data type for storing sets of (key, value) pairs"),
     "ltree": ("1.3", "data type for hierarchical tree-like structures"),
     "pg_stat_statements": ("1.12", "track planning and execution statistics of all SQL statements executed"),

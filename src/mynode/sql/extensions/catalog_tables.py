@@ -121,7 +121,7 @@ def _dependencies(objects: CatalogObjects) -> Iterator[Row]:
 
 def _collations(objects: CatalogObjects) -> Iterator[Row]:
     for each in all_collations(objects.catalog.additions):
-        locales = (None, None, each.locale) if each.provider == "i" else (each.locale, each.ctype or each.locale, None)
+        locales = (None, None, each.locale) if each.provider != "c" else (each.locale, each.ctype or each.locale, None)
         yield (
             each.id,
             each.name,

@@ -13,7 +13,7 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
 )
 from mynode.relation.extensions import Collation
-from mynode.sql.collations.locales import ICU, LIBC, is_known, rules_of
+from mynode.sql.collations.locales import BUILTIN, ICU, LIBC, is_known, of_builtin, rules_of
 from mynode.sql.collations.objects import find_collation
 from mynode.sql.extensions.syntax import Option
 from mynode.sql.syntax import ast
@@ -21,7 +21,7 @@ from mynode.values.extended.collations import collator
 from mynode.values.text import parse_text
 from mynode.values.types import BOOLEAN
 
-_PROVIDERS: Final = {"libc": LIBC, "icu": ICU}
+_PROVIDERS: Final = {"libc": LIBC, "icu": ICU, "builtin": BUILTIN}
 _OPTIONS: Final = ("from", "locale", "lc_collate", "lc_ctype", "provider", "deterministic", "version")
 
 
@@ -39,13 +39,17 @@ def defined(draft: Collation, options: Sequence[Option]) -> Collation:
     provider = _PROVIDERS.get(values.get("provider", "libc").lower())
     if provider is None:
         raise InvalidObjectDefinitionError(f"unrecognized collation provider: {values['provider']}")
-    for needed in () if "locale" in values else ("locale",) if provider == ICU else ("lc_collate", "lc_ctype"):
+    for needed in () if "locale" in values else ("locale",) if provider != LIBC else ("lc_collate", "lc_ctype"):
         if needed not in values:
             raise InvalidObjectDefinitionError(f'parameter "{needed}" must be specified')
     is_deterministic = bool(parse_text(values.get("deterministic", "true"), BOOLEAN))
     if not is_deterministic and provider != ICU:
         raise FeatureNotSupportedError("nondeterministic collations not supported with this provider")
     locale = values["locale" if "locale" in values else "lc_collate"]
+    if provider == BUILTIN:
+        return replace(
+            draft, provider=provider, locale=of_builtin(locale), rules=rules_of(provider, of_builtin(locale))
+        )
     ctype = values.get("lc_ctype") if provider == LIBC else None
     for name in (locale, locale if ctype is None else ctype):
         if not is_known(name, provider):

@@ -17,7 +17,7 @@ from mynode.relation.names import search_path
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.inet import MACADDR8_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
-lazy from mynode.sql.extensions import citext, digests, hstore, ltree, trigrams, unaccent, uuids
+lazy from mynode.sql.extensions import citext, digests, hstore, ltree, similar_words, trigrams, unaccent, uuids
 lazy from mynode.sql.functions import log_positions
 lazy from mynode.sql.information import functions as information
 lazy from mynode.sql.text_search import functions as text_search
@@ -50,6 +50,7 @@ def _by_owner() -> Mapping[str | None, Sequence[Function]]:
     return {
         None: (*text_search.FUNCTIONS, *log_positions.FUNCTIONS, *MACADDR8_FUNCTIONS, *information.FUNCTIONS),
         "citext": citext.FUNCTIONS,
+        "fuzzystrmatch": similar_words.FUNCTIONS,
         "hstore": hstore.FUNCTIONS,
         "ltree": ltree.FUNCTIONS,
         "pg_stat_statements": information.STATEMENT_FUNCTIONS,

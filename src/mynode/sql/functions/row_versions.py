@@ -15,10 +15,12 @@ from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
+from mynode.sql.functions.backends import OpenIndexes
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import SystemContext
 from mynode.values.row_addresses import address_of
-from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, TID, XID8, array_of
+from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, PG_SNAPSHOT, TID, TXID_SNAPSHOT, XID8, array_of
+lazy from mynode.values.extended.snapshots import Snapshot
 
 _XID_BITS: Final = 32
 _XID_MASK: Final = (1 << _XID_BITS) - 1
@@ -52,6 +54,20 @@ def _own_id(context: SystemContext) -> int:
 def _id_if_assigned(context: SystemContext) -> int | None:
     writes = context.transaction.lasting_writes
     return _own_id(context) if writes or writes.taken_id else None
+
+
+def _snapshot(context: SystemContext) -> str:
+    """Its `xmax` may be lower than PostgreSQL's, so a transaction that it calls visible is visible."""
+    view, own = context.transaction.view, context.transaction.lasting_writes.taken_id
+    if (found := context.kept.get(key := (_snapshot, view.version))) is None:
+        found = (
+            OpenIndexes(view.version + 1, ())
+            if context.settings is None
+            else context.settings.backend.open_indexes(view.version)
+        )
+        context.kept[key] = found
+    end, *running = (max(FIRST_ID, id_of(index, view.get(ID_OFFSET))) for index in (found.end, *found.indexes))
+    return str(Snapshot(min((end, *running)), end, tuple(each for each in running if each != own)))
 
 
 def _xmin(is_locked: bool, context: SystemContext, key: bytes) -> int:
@@ -125,6 +141,8 @@ _OWN_IDS: Final = {"txid_current": BIGINT, "pg_current_xact_id": XID8}
 ROW_VERSIONS: Final = (
     Function("age", (OID,), INTEGER, _age, takes_context=True),
     AS_XID,
+    Function("pg_current_snapshot", (), PG_SNAPSHOT, _snapshot, takes_context=True),
+    Function("txid_current_snapshot", (), TXID_SNAPSHOT, _snapshot, takes_context=True),
     *(Function(name, (), type_, _own_id, takes_context=True) for name, type_ in _OWN_IDS.items()),
     *(
         Function(f"{name}_if_assigned", (), type_, _id_if_assigned, nullable=True, takes_context=True)

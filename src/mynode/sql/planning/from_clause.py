@@ -70,6 +70,7 @@ from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, record_of, with_whole_parts
+lazy from mynode.sql.planning import samples
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
 
@@ -169,7 +170,13 @@ class FromPlanner:
     ) -> Rows:
         match reference:
             case ast.NamedTable():
-                return self._named(reference)
+                rows = self._named(reference, before)
+                if reference.sample is not None and not isinstance(rows.scope.sources[0].rows_of, Table):
+                    raise FeatureNotSupportedError(
+                        "TABLESAMPLE clause can only be applied to tables and materialized views",
+                        position=reference.position,
+                    )
+                return rows
             case ast.DerivedTable():
                 name = reference.alias or _UNNAMED
                 query = with_clauses(reference.query, clauses_for(self._locking, name))
@@ -260,7 +267,7 @@ class FromPlanner:
             right = plan.Filter(right, as_outer(condition, frozenset(left.columns)))
         return plan.LookupJoin(plan.JoinKind.LEFT if kind is ast.JoinKind.LEFT else plan.JoinKind.INNER, left, right)
 
-    def _named(self, reference: ast.NamedTable) -> Rows:
+    def _named(self, reference: ast.NamedTable, before: tuple[Scope, ...]) -> Rows:
         name = reference.alias or reference.table.name
         locking = clauses_for(self._locking, name)
         query = None if reference.table.schema in VIRTUAL_SCHEMAS else self._find_query(reference.table, locking)
@@ -285,7 +292,8 @@ class FromPlanner:
         if table.partitioning is not None:
             marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)
             row_key = row_key and marker
-        scan = plan.Scan(table, self._ids.of_table(table, name), marker or row_key, is_locked=bool(self._locking))
+        scanned_key = marker or row_key or (reference.sample and self._ids.column(ROW_KEY, BYTEA, nullable=False))
+        scan = plan.Scan(table, self._ids.of_table(table, name), scanned_key, is_locked=bool(self._locking))
         note_meaning(reference.table, table)
         ordinals = () if table.primary_key is None else table.primary_key.columns
         key = tuple(scan.table_columns[ordinal] for ordinal in ordinals)
@@ -294,6 +302,8 @@ class FromPlanner:
         if self._tables.may_have_policies:
             commands = ("SELECT", "UPDATE") if locking else ("SELECT",)
             node = policies.visible(node, scan, commands, self._tables, self._ids)
+        if reference.sample is not None and scanned_key is not None:
+            node = samples.sampled(node, scanned_key, reference.sample, self._lateral_binder(before))
         node, row = virtual_columns.above(node, table, scan.table_columns, self._ids)
         source = Source(
             name,

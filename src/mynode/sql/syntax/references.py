@@ -58,6 +58,8 @@ def _below(node: object, nesting: Nesting, common: frozenset[str]) -> NamedTable
         case ast.NamedTable():
             if node.table.schema is not None or node.table.name not in common:
                 yield node, nesting
+            if node.sample is not None:
+                yield from _below(node.sample, nesting, common)
         case ast.Query():  # queries in FROM and in set operations do not get here
             yield from _in_query(node, Nesting.SUBQUERY, common)
         case ast.DerivedTable():

@@ -70,6 +70,8 @@ def _level(view: View, catalog: Catalog) -> Level | str:
     named = select.sources[0] if len(select.sources) == 1 else None
     if not isinstance(named, ast.NamedTable):
         return _NOT_SINGLE
+    if named.sample is not None:
+        return "containing TABLESAMPLE"
     key = inner.key(named.table)
     below = catalog.views[key].as_table if key in catalog.views else catalog.tables.get(key)
     items = tuple(each for item in select.items for each in _expressions_of(item, named))

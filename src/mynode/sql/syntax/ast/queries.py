@@ -36,6 +36,15 @@ class Known(Frozen):
     qualified: str | None = None
 
 
+class Sample(Located):
+    """`TABLESAMPLE method (percent) [REPEATABLE (seed)]`."""
+
+    method: str
+    percent: Expression
+    seed: Expression | None
+    position: int
+
+
 class NamedTable(Located):
     """`table [[AS] alias [(columns)]]`. `columns` rename the first columns of the table, in FROM and USING only."""
 
@@ -44,6 +53,7 @@ class NamedTable(Located):
     columns: tuple[Identifier, ...]
     position: int
     known: Known | None = None
+    sample: Sample | None = None
 
 
 class DerivedTable(Located):

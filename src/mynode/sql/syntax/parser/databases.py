@@ -14,7 +14,7 @@ _CHANGEABLE: Final = ("allow_connections", "connection_limit", "is_template", "t
 _OPTIONS: Final = (
     *_CHANGEABLE,
     *("owner", "template", "encoding", "strategy", "oid"),
-    *("locale", "lc_collate", "lc_ctype", "icu_locale", "locale_provider", "collation_version"),
+    *("locale", "lc_collate", "lc_ctype", "icu_locale", "builtin_locale", "locale_provider", "collation_version"),
 )
 
 

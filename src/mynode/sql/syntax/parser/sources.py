@@ -212,9 +212,20 @@ def _parse_named_table(cursor: Cursor) -> ast.NamedTable | ast.FunctionTable:
     if cursor.symbol == "(":
         return _parse_function_table(cursor, _one_for_each_array(_parse_call(cursor, table)), table.position)
     named = ast.NamedTable(table, *_parse_alias(cursor), table.position)
-    if cursor.symbol == "TABLESAMPLE":
-        raise cursor.unsupported("TABLESAMPLE is")
-    return named
+    return replace(named, sample=_parse_sample(cursor)) if cursor.accept("TABLESAMPLE") else named
+
+
+def _parse_sample(cursor: Cursor) -> ast.Sample:
+    method = parse_table(cursor)
+    cursor.expect("(")
+    percent, seed = parse_expression(cursor), None
+    cursor.expect(")")
+    if cursor.token.text.upper() == "REPEATABLE":
+        cursor.advance()
+        cursor.expect("(")
+        seed = parse_expression(cursor)
+        cursor.expect(")")
+    return ast.Sample(method.name, percent, seed, method.position)
 
 
 def _parse_alias(cursor: Cursor) -> tuple[str | None, tuple[ast.Identifier, ...]]:
