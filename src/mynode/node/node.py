@@ -23,6 +23,7 @@ from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.jobs.analyzer import Analyzer
 from mynode.actors.jobs.collector import Collector
 from mynode.actors.jobs.slot_watcher import SlotLimits, SlotWatcher
+from mynode.actors.jobs.subscriber import Subscriber, subscription_warnings
 from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.batch_runner import BatchRunner
@@ -474,13 +475,21 @@ class Node:
             self._counters, inbox=self._sequences_inbox, access=self._access, random=self._surroundings.random
         )
 
-    def _make_jobs(self) -> tuple[Collector, SlotWatcher, Analyzer, Upgrader]:
+    def _make_jobs(self) -> tuple[Collector, SlotWatcher, Analyzer, Subscriber, Upgrader]:
         access, raft, random = self._access, self.raft, self._surroundings.random
         catalog_of = self._engine.committed_catalog
         return (
             Collector(self._new_cleaner(), access=access, client=self._client, raft=raft, space=self.space),
             SlotWatcher(self.slots, self._slot_limits, raft),
             Analyzer(front=self.front, newest=self.newest_view, catalog_of=catalog_of, raft=raft, random=random),
+            Subscriber(
+                front=self.front,
+                newest=self.newest_view,
+                catalog_of=catalog_of,
+                raft=raft,
+                now=self.clock.now,
+                random=random,
+            ),
             Upgrader(
                 access=access,
                 front=self.front,
@@ -620,7 +629,8 @@ class Node:
         """See `NodeStatus.warnings`."""
         certificates = self._surroundings.warnings(self._surroundings.now())
         of_cluster = (*self._upgrade_warnings.value, *self._slot_limits.warnings()) if self.raft.leads else ()
-        return (*certificates, *self.releases.warnings(), *of_cluster, *self.space.warnings())
+        failing = subscription_warnings(self.newest_view.value) if self.raft.leads else ()
+        return (*certificates, *self.releases.warnings(), *of_cluster, *failing, *self.space.warnings())
 
     @property
     def node_id(self) -> NodeId:

@@ -156,6 +156,7 @@ class Role:
 
 
 READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA = 3_374, 3_375, 4_200, 6_181, 6_182
+CREATE_SUBSCRIPTION: Final = 6_304
 """The ids of PostgreSQL's predefined roles."""
 DATABASE_OWNER: Final = 6_171
 """The role whose only member is the owner of the current database; see `privileges.reached_here`."""
@@ -169,6 +170,7 @@ ALWAYS: Final = (
     Role(DATABASE_OWNER, "pg_database_owner"),
     Role(READ_ALL_DATA, "pg_read_all_data"),
     Role(WRITE_ALL_DATA, "pg_write_all_data"),
+    Role(CREATE_SUBSCRIPTION, "pg_create_subscription"),
     # What these allow does not exist in MyNode, or needs no privilege. Dumps and installers grant them all the same.
     Role(3_377, "pg_stat_scan_tables"),
     Role(4_544, "pg_checkpoint"),

@@ -74,6 +74,7 @@ from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission
 from mynode.transactions.gate import fences, locks_are_implied
 from mynode.transactions.guards import Guard
+lazy from mynode.session import subscribing
 
 _MOST_DEADLOCKS: Final = 10
 """A statement that is chosen to end a deadlock runs again, unless that keeps happening."""
@@ -198,6 +199,15 @@ class Autocommit:
             is_fresh: whether the statement has opened a fresh view already.
         """
         yield from self._reply(request, (yield from self._outcome(request, parsed, is_fresh=is_fresh)))
+
+    def subscribe(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
+        """Like `write`, for a statement about a subscription; see `session.subscribing`."""
+        outcome, data = (yield from self._outcome(request, parsed)), self._runner.data
+        if isinstance(outcome, _Done) and outcome.has_committed:
+            self._runner.committed, result = request.sequence, outcome.result
+            notices = (*result.completion.notices, *subscribing.await_slot(parsed.text, data.database, data.backend))
+            outcome = replace(outcome, result=replace(result, completion=replace(result.completion, notices=notices)))
+        yield from self._reply(request, outcome)
 
     def call(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a CALL or DO, which can commit. Each of its segments (`sql.routines.segments`) is like one `write`.

@@ -215,6 +215,16 @@ class Backend:
         """The database of each session of its node."""
         return [each._data.database for each in self._backends.by_pid.values()]
 
+    @property
+    def is_own(self) -> bool:
+        """Whether its client is the node itself."""
+        return self.client.is_own
+
+    @property
+    def is_in_block(self) -> bool:
+        """Whether it is in an explicit transaction."""
+        return self._data.block is not None
+
     def older_members(self, subjects: Collection[str]) -> Collection[NodeId]:
         """See `Host`."""
         return self._backends.host.older_members(subjects)

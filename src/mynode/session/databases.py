@@ -32,6 +32,7 @@ from mynode.sql.functions.backends import check_may_signal
 from mynode.sql.functions.sleeping import Sleep
 from mynode.sql.syntax import ast
 from mynode.values.types import MAX_INTEGER
+lazy from mynode.relation.subscriptions import subscriptions
 lazy from mynode.session.templates import Template
 lazy from mynode.sql.collations import api as collations
 
@@ -163,6 +164,10 @@ def _drop(
             raise ObjectInUseError("cannot drop the currently open database")
         if database.id == FIRST_DATABASE:
             raise ObjectInUseError(f'cannot drop the database "{name}"')
+        if own := [each.name for each in subscriptions(transaction) if each.database == database.id]:
+            raise ObjectInUseError(
+                f'database "{name}" is being used by logical replication subscription', detail=f"Drop {own[0]} first."
+            )
         _wait_until_unused(change, catalog, backend, now)
     drop_database(transaction, name)
     return Completion("DROP DATABASE", -1)

@@ -364,6 +364,8 @@ class Session:
                 return autocommit.change(request, parsed)
             case ast.RoutineStatement():
                 return autocommit.call(request, parsed)
+            case ast.SubscriptionStatement():
+                return autocommit.subscribe(request, parsed)
             case ast.LockTable() if tree.mode != "ACCESS SHARE":
                 raise NoActiveTransactionError("LOCK TABLE can only be used in transaction blocks")
             case _ if runner.is_unsure(request):  # A query's function may have written in a batch.

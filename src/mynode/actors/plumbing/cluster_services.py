@@ -28,6 +28,8 @@ from mynode.relation.counter_records import (
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.sql.functions.sleeping import InThread, Sleep
+lazy from mynode.actors.subscriber import publisher
+lazy from mynode.sql.subscriptions.source import AskSource
 
 _THREADS: Final = 2
 """For `InThread`. The disk has threads of its own, so statements cannot hold it up."""
@@ -74,4 +76,6 @@ class ClusterServices:
                 return await self._client.open_indexes(request)
             case SignalBackend():
                 return await self._client.signal(request)
+            case AskSource():
+                return await publisher.answer(request)
         return unreachable(f"nobody is responsible for {request}")

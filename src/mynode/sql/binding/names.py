@@ -81,7 +81,7 @@ VIRTUAL_SCHEMAS: Final = ("information_schema", "pg_catalog")
 """The schemas of system tables."""
 STATEMENT_VIEWS: Final = ("pg_stat_statements", "pg_stat_statements_info")
 """They are always in `pg_catalog`, and also in the schema of their extension if that is installed."""
-_OWN_SYSTEM_TABLES: Final = ("mynode_progress", *STATEMENT_VIEWS)
+_OWN_SYSTEM_TABLES: Final = ("mynode_progress", "mynode_subscriptions", *STATEMENT_VIEWS)
 _CTID: Final = re.compile(r"(?:ctid(?<![a-z_]ctid)|xmin(?<![a-z_]xmin))(?![a-z_0-9])")
 """The whole word. It looks behind only after the letters, because `re` finds these much faster at the start."""
 _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)

@@ -54,7 +54,13 @@ PREPARED_TABLE: Final = "pg_catalog.pg_prepared_statements"
 VALUES_TABLE: Final = "pg_catalog.pg_stats"
 _ZONES_TABLE: Final = "pg_catalog.pg_timezone_names"
 CLUSTER_TABLES: Final = {**ACTIVITY_TABLES, **PROGRESS_TABLES, **NODE_TABLES}
-LIVE_TABLES: Final = frozenset(
+SUBSCRIPTION_TABLES: Final = frozenset(
+    (
+        *("pg_catalog.pg_subscription", "pg_catalog.pg_subscription_rel", "pg_catalog.mynode_subscriptions"),
+        *("pg_catalog.pg_stat_subscription", "pg_catalog.pg_stat_subscription_stats"),
+    )
+)
+LIVE_TABLES: Final = SUBSCRIPTION_TABLES | frozenset(
     (_ZONES_TABLE, CURSORS_TABLE, PREPARED_TABLE, SETTINGS_TABLE, VALUES_TABLE, *CLUSTER_TABLES)
 )
 """The tables whose rows come from the running node, not from the catalog."""
@@ -170,7 +176,7 @@ def _finder(name: str, ordinal: int) -> Callable[[Owners, Value], list[Owner] | 
 
 
 def live_rows(name: str, settings: SessionSettings | None, now: datetime) -> list[Row]:
-    """The rows of one of the `LIVE_TABLES`, except `VALUES_TABLE` and the `CLUSTER_TABLES`."""
+    """The rows of one of the `LIVE_TABLES`, except `VALUES_TABLE`, `CLUSTER_TABLES` and `SUBSCRIPTION_TABLES`."""
     if name == _ZONES_TABLE:
         return list(completed(name, "name abbrev utc_offset is_dst", _zones(now)))
     if settings is None:

@@ -57,6 +57,7 @@ from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.schema.types import find_type
 from mynode.sql.syntax import ast
+lazy from mynode.relation.subscriptions import reassign_subscriptions
 lazy from mynode.sql.large_objects import api as large_objects
 lazy from mynode.sql.routines import api as routines
 
@@ -228,6 +229,7 @@ class _AccessChange:
         put_additions(self._transaction, additions)
         if self._catalog.internal_tables:
             large_objects.change_owned(self._context, old, new)
+        reassign_subscriptions(self._transaction, old, new)
         for on in self._everything():
             counted = access_of(on, self._catalog) if isinstance(on, Sequence) else on
             is_given = not old.isdisjoint((on.owner, counted.owner))

@@ -60,6 +60,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.datetime_texts import parse_timestamptz
 from mynode.values.types import MAX_INTEGER
+lazy from mynode.relation.subscriptions import subscriptions
 lazy from mynode.sql.large_objects import api as large_objects
 
 _RESERVED: Final = frozenset({"public", "none", "current_user", "current_role", "session_user"})
@@ -301,6 +302,9 @@ class _RoleChange:
                 other = Catalog.load(self._transaction.view, database.id)
                 there = islice(uses_of_role(other, role, self._transaction), _MOST_SHOWN)
                 uses += [f"{use} in database {database.name}" for use in there]
+        uses += [
+            f"owner of subscription {own.name}" for own in subscriptions(self._transaction) if own.owner == role.id
+        ]
         if uses:
             raise DependentObjectsError(
                 f'role "{role.name}" cannot be dropped because some objects depend on it',

@@ -14,6 +14,7 @@ from mynode.sql.catalog.system_tables import system_tables
 from mynode.sql.catalog.tables import (
     CLUSTER_TABLES,
     LIVE_TABLES,
+    SUBSCRIPTION_TABLES,
     VALUES_TABLE,
     completed,
     filling_of,
@@ -31,6 +32,7 @@ from mynode.sql.plan.expressions import Expression
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Row, Value
 lazy from mynode.sql.large_objects import api as large_objects
+lazy from mynode.sql.subscriptions import api as subscriptions
 
 
 def value_rows(rows: Callable[[ExecutionContext], Sequence[Row]]) -> Batches:
@@ -137,8 +139,8 @@ def _with_state(rows: Sequence[Row], changing: Mapping[int, _State], context: Ex
 def _live_rows(name: str, context: ExecutionContext) -> list[Row]:
     if name == VALUES_TABLE:
         return list(completed(name, statistics.VALUE_COLUMNS, statistics.value_rows(context)))
-    if name in CLUSTER_TABLES and context.settings is not None:
-        columns, rows = CLUSTER_TABLES[name]
+    if name in SUBSCRIPTION_TABLES or (name in CLUSTER_TABLES and context.settings is not None):
+        columns, rows = CLUSTER_TABLES.get(name) or subscriptions.ROWS[name]
         return list(completed(name, columns, rows(context)))
     return live_rows(name, context.settings, context.now)
 

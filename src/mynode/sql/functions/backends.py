@@ -109,6 +109,14 @@ class SessionBackend(Protocol):
     def databases_of_sessions(self) -> list[str]:
         """The database of each session of its node."""
 
+    @property
+    def is_own(self) -> bool:
+        """Whether its client is the node itself."""
+
+    @property
+    def is_in_block(self) -> bool:
+        """Whether it is in an explicit transaction."""
+
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of the cluster, or of one."""
 

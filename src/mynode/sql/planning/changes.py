@@ -417,7 +417,7 @@ class ChangePlanner:
                     values[target] = self._changed_part(table.columns[target], assignment, before, binder)
                 case ast.Assignment(name, value):
                     to_default = isinstance(value, ast.Default)
-                    target = _assignable(table, name, values, to_default=to_default)
+                    target = _assignable(table, name, values, to_default=to_default, overrides=assignment.overrides)
                     column = table.columns[target]
                     values[target] = (
                         default_of(column, self._ids)
@@ -568,7 +568,9 @@ def _cells(
     return cells
 
 
-def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool) -> int:
+def _assignable(
+    table: Table, name: ast.Identifier, known: Container[int], *, to_default: bool, overrides: bool = False
+) -> int:
     """The ordinal of a column that an UPDATE assigns to. `known` holds the columns already assigned."""
     try:
         target = find_column(table, name.name, name.position)
@@ -578,7 +580,7 @@ def _assignable(table: Table, name: ast.Identifier, known: Container[int], *, to
     if target in known:
         raise SqlSyntaxError(f'multiple assignments to same column "{name.name}"', position=name.position)
     column = table.columns[target]
-    if (column.identity is Identity.ALWAYS or column.generated is not None) and not to_default:
+    if ((column.identity is Identity.ALWAYS and not overrides) or column.generated is not None) and not to_default:
         raise GeneratedAlwaysError(
             f'column "{name.name}" can only be updated to DEFAULT',
             detail=_always(column),

@@ -53,6 +53,7 @@ lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.subscriptions import api as subscriptions
 lazy from mynode.upgrade import definitions as older_definitions
 
 
@@ -105,6 +106,8 @@ class Planner:
                 return large_objects.plan_comment(name.name, text)
             case ast.PolicyStatement(text):
                 return policies.plan_statement(text)
+            case ast.SubscriptionStatement(text):
+                return subscriptions.plan_statement(text, self._parameters)
             case ast.MaterializedStatement(text):
                 return materialized.plan_statement(text)
             case ast.QueryOfMaterialized(name):

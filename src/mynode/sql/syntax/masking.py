@@ -14,6 +14,8 @@ from mynode.sql.syntax.tokens import BITS, BYTES, DECIMAL, END, INTEGER, PARAMET
 
 _LITERALS: Final = frozenset((STRING, INTEGER, DECIMAL, BYTES, BITS))
 _FIRST_WORD: Final = re.compile(r"\A\s*+([A-Za-z]{1,20})")
+_BEFORE_SECRETS: Final = {"password": ("role", "user", "group"), "connection": ("subscription",)}
+"""The words after which a password follows, in statements about these objects."""
 _MANY_CHARS: Final = 500
 _PLAIN_LITERAL: Final = re.compile(
     r"(?<=[(, -])(?:'(?:[^']++|'')*+'|[0-9]++(?:\.[0-9]++)?|(?:(?<=[(,])|(?<=, ))(?ai:null|true|false))(?= ?[,):])"
@@ -57,14 +59,14 @@ def _of_tokens(text: str) -> str:
             pieces.append(f"${number}")
         else:
             pieces.append(token.text)
-            if token.value == "password" and _is_about_role(tokens):
+            if token.value in _BEFORE_SECRETS and _is_about(tokens, _BEFORE_SECRETS[token.value]):
                 return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
     return "".join(pieces).strip().rstrip(";")
 
 
-def _is_about_role(tokens: Sequence[Token]) -> bool:
+def _is_about(tokens: Sequence[Token], kinds: Sequence[str]) -> bool:
     pairs = pairwise(token.value for token in tokens)
-    return any(verb in ("create", "alter") and kind in ("role", "user", "group") for verb, kind in pairs)
+    return any(verb in ("create", "alter") and kind in kinds for verb, kind in pairs)
 
 
 def _start_of_setting(tokens: Sequence[Token]) -> Token | None:

@@ -31,7 +31,9 @@ def test_columns_are_those_of_postgresql() -> None:
     columns = {column.name: str(column.type) for column in system_tables()["pg_catalog.pg_class"].columns}
     assert list(columns)[:4] == ["oid", "relname", "relnamespace", "reltype"]
     assert (columns["relkind"], columns["reltuples"], columns["reloptions"]) == ('"char"', "real", "text[]")
-    assert len(system_tables()) == 213 + len(["pg_stat_statements", "pg_stat_statements_info", "mynode_progress"])
+    assert len(system_tables()) == 213 + len(
+        ["pg_stat_statements", "pg_stat_statements_info", "mynode_progress", "mynode_subscriptions"]
+    )
 
 
 def test_rows_give_only_columns_that_there_are(database: SqlDatabase) -> None:

@@ -50,11 +50,15 @@ PathStep: TypeAlias = ArrayPart | Identifier
 
 
 class Assignment(Frozen):
-    """`column = value` of an UPDATE, or `column[i].field = value` with a path to a part of the column."""
+    """`column = value` of an UPDATE, or `column[i].field = value` with a path to a part of the column.
+
+    With `OVERRIDING SYSTEM VALUE` after it, the column can be GENERATED ALWAYS AS IDENTITY. Subscriptions need that.
+    """
 
     column: Identifier
     value: Expression | Default
     subscripts: tuple[PathStep, ...] = ()
+    overrides: bool = False
 
 
 class RowAssignment(Frozen):

@@ -98,6 +98,13 @@ class PolicyStatement(Located):
     position: int
 
 
+class SubscriptionStatement(Located):
+    """A statement about a subscription. `mynode.sql.subscriptions` parses its text."""
+
+    text: str
+    position: int
+
+
 class QueryOfMaterialized(Located):
     """The stored query of a materialized view, as REFRESH runs it. No SQL text has this tree."""
 
@@ -415,6 +422,7 @@ Statement: TypeAlias = (
     | ExtensionStatement
     | MaterializedStatement
     | PolicyStatement
+    | SubscriptionStatement
     | QueryOfMaterialized
     | LockTable
     | AccessChange

@@ -26,6 +26,7 @@ from mynode.sql.syntax.parser.refused import (
     AboutMaterialized,
     AboutPolicies,
     AboutRoutines,
+    AboutSubscriptions,
     WithoutEffect,
     refusal_for,
 )
@@ -67,6 +68,8 @@ def _parse(text: str, *, is_stored: bool) -> ast.Statement:
         return ast.MaterializedStatement(text, 1)
     except AboutPolicies:
         return ast.PolicyStatement(text, 1)
+    except AboutSubscriptions:
+        return ast.SubscriptionStatement(text, 1)
     except WithoutEffect as accepted:
         return ast.Maintain(str(accepted), (), 1)
     except RecursionError:

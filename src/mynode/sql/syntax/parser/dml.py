@@ -181,7 +181,11 @@ def _parse_assignments(cursor: Cursor) -> list[ast.Assignment | ast.RowAssignmen
 def _parse_assignment(cursor: Cursor) -> ast.Assignment:
     column, path = _parse_target(cursor)
     cursor.expect("=")
-    return ast.Assignment(column, _parse_value(cursor), path)
+    value = _parse_value(cursor)
+    if overrides := cursor.symbol == "OVERRIDING":
+        for word in ("OVERRIDING", "SYSTEM", "VALUE"):
+            cursor.expect_word(word)
+    return ast.Assignment(column, value, path, overrides)
 
 
 def _parse_target(cursor: Cursor) -> tuple[ast.Identifier, tuple[ast.PathStep, ...]]:

@@ -84,6 +84,10 @@ class AboutPolicies(Exception):
     """The same for an `ast.PolicyStatement`."""
 
 
+class AboutSubscriptions(Exception):
+    """The same for an `ast.SubscriptionStatement`."""
+
+
 class WithoutEffect(Exception):
     """Ends the parsing of a statement that has nothing to do here. Its argument is the command tag."""
 
@@ -118,6 +122,8 @@ def refuse(cursor: Cursor, before: str = "") -> None:
         raise AboutMaterialized
     if words == "CREATE POLICY":
         raise AboutPolicies
+    if words == "CREATE SUBSCRIPTION":
+        raise AboutSubscriptions
     if words == "CREATE STATISTICS":  # They would only tune PostgreSQL's planner.
         raise WithoutEffect(f"{next(tokenize(cursor.text)).value.upper()} STATISTICS")
     what, instead = REFUSED.get(words, (None, None))
