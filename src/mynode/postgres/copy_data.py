@@ -1,10 +1,10 @@
 """The data of COPY: converts bytes to rows, and rows to bytes, without I/O.
 
-| format | a row                                                  | NULL      | the end                         |
-|--------|--------------------------------------------------------|-----------|---------------------------------|
-| text   | `1⇥two words⇥\\N`, with escapes such as `\\t` and `\\\\`  | `\\N`      | after the last line, or at `\\.` |
-| csv    | `1,"two, with a comma",`                               | nothing   | after the last line, or at `\\.` |
-| binary | count (2 bytes), then each value's length and bytes    | length -1 | the count -1                    |
+| format | a row                                                  | NULL      | the end                      |
+|--------|--------------------------------------------------------|-----------|------------------------------|
+| text   | `1⇥two words⇥\\N`, with escapes such as `\\t` and `\\\\`  | `\\N`      | the last line, or any `\\.`   |
+| csv    | `1,"two, with a comma",`                               | nothing   | the last line; it can be `\\.` |
+| binary | count (2 bytes), then each value's length and bytes    | length -1 | the count -1                 |
 
 Lines end with LF, CR or both. As in PostgreSQL, all rows must end as the first does.
 
@@ -38,8 +38,13 @@ from mynode.values.text import shortened
 from mynode.values.types import Row, Value
 
 Fields: TypeAlias = tuple[str | None, ...] | tuple[bytes | None, ...]
-"""The values of a row as they are in the data: texts, or bytes in the binary format. None is NULL."""
+"""The values of a row as they are in the data: texts, or bytes in the binary format. None is NULL.
 
+With the option DEFAULT, a second half follows: `t` for each value that is its marker, and None for the others.
+"""
+
+_DEFAULT: Final = "\0default"
+"""Stands for the marker of the option DEFAULT while a row is split. It is compared by identity."""
 _SIGNATURE: Final = b"PGCOPY\n\xff\r\n\0"
 _HEADER: Final = Struct("!11sii")
 _COUNT: Final = Struct("!h")
@@ -107,6 +112,8 @@ class TextReader:
         """How much of `_data` is known to have no line end. Searching it for every piece would take quadratic time."""
         self._is_at_end = False
         self._has_ended = False
+        self._may_have_ended = False
+        """Whether the last line of CSV was `\\.`. It is data if more follows; psql before 18 sends it at the end."""
         self._line_end = ""
         """How the first row ends; empty until that is known."""
         self._is_first_open = False
@@ -186,6 +193,7 @@ class TextReader:
         """Where the last LF after an even number of quotes is; -1 if `plain_rows` cannot be used."""
         data, quote = self._data, self._options.quote.encode()
         is_simple = not (self._header_rows or self._begun or self._numbers or self._skips_blank or self._not_null)
+        is_simple &= self._options.default is None and not self._may_have_ended
         end = data.rfind(b"\n", self._searched) if self._line_end.endswith("\n") and is_simple else -1
         if not 0 <= end <= LONG_BYTES:
             return -1
@@ -216,7 +224,8 @@ class TextReader:
 
     def rows(self) -> Iterator[Fields]:
         """The complete rows. Raises `BadCopyFileFormatError` or `CharacterNotInRepertoireError`."""
-        for fields in map(self._row_ended_by, self._lines()):  # No variable holds a long line meanwhile.
+        lines = self._without_last_marker(self._lines()) if self._is_csv else self._lines()
+        for fields in map(self._row_ended_by, lines):  # No variable holds a long line meanwhile.
             if self._has_ended:
                 return
             if fields is not None:
@@ -225,8 +234,18 @@ class TextReader:
             self.line -= len(self._begun) - 1
             raise BadCopyFileFormatError("unterminated CSV quoted field")
 
+    def _without_last_marker(self, lines: Iterator[str]) -> Iterator[str]:
+        while held := list(islice(lines, 1)):  # The list hands a long line over without keeping it.
+            if self._may_have_ended:
+                self.line -= 1
+                yield "\\." + "\r" * (self._line_end == "\r\n")
+                self.line += 1
+            self._may_have_ended = not self._begun and held[0] in ("\\.", "\\.\r")
+            if not self._may_have_ended:
+                yield held.pop()
+
     def _row_ended_by(self, line: str) -> Fields | None:
-        if not self._begun and line in ("\\.", "\\.\r"):
+        if not (self._begun or self._is_csv) and line in ("\\.", "\\.\r"):
             self._has_ended = True
             self._data.clear()
             return None
@@ -344,14 +363,14 @@ class TextReader:
         return self._split_csv(row) if self._is_csv else self._split_text(row)
 
     def _split_text(self, row: str) -> list[str | None]:
-        delimiter, null = self._options.delimiter, self._options.null
+        delimiter, null, default = self._options.delimiter, self._options.null, self._options.default
         if "\r" in row or "\n" in row:
             self._check_ends(re.sub(r"(?s)\\.", "", row))
         pause_if_due()
         fields = row.split(delimiter)
         pause_if_due()
         if "\\" not in row:
-            return [None if field == null else field for field in fields]
+            return [None if field == null else _DEFAULT if field == default else field for field in fields]
         if "\\" + delimiter in row:
             fields, at = [], 0
             while True:
@@ -361,11 +380,14 @@ class TextReader:
                 if end >= len(row):
                     break
                 at = end + 1
-        return [None if field == null else _unescaped(field) if "\\" in field else field for field in fields]
+        return [
+            None if field == null else _DEFAULT if field == default else _unescaped(field) if "\\" in field else field
+            for field in fields
+        ]
 
     def _split_csv(self, row: str) -> list[str | None]:
         delimiter, quote, null = self._options.delimiter, self._options.quote, self._options.null
-        if quote not in row:
+        if quote not in row and self._options.default is None:
             self._check_ends(row)
             return [
                 None if field == null and index not in self._not_null else field
@@ -388,7 +410,8 @@ class TextReader:
                 at = found.end()
             index = len(fields)
             may_be_null = index in self._quoted_null if is_quoted else index not in self._not_null
-            fields.append(None if text == null and may_be_null else text)
+            is_default = text == self._options.default and not is_quoted
+            fields.append(None if text == null and may_be_null else _DEFAULT if is_default else text)
             if at >= len(row):
                 return fields
             at += 1
@@ -401,6 +424,9 @@ class TextReader:
             raise BadCopyFileFormatError("extra data after last expected column")
         if len(fields) < wanted:
             raise BadCopyFileFormatError(f'missing data for column "{self._columns[len(fields)]}"')
+        if self._options.default is not None:
+            marked = ["t" if field is _DEFAULT else None for field in fields]
+            fields = [*(None if field is _DEFAULT else field for field in fields), *marked]
         for at in self._numbers:
             fields[at] = self._number(fields[at], self._columns[at])
         return tuple(fields)

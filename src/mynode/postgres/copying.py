@@ -39,7 +39,7 @@ from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category, Value
-lazy from mynode.postgres import by_column, stored_rows
+lazy from mynode.postgres import by_column, copy_rejects, stored_rows
 
 ROWS_AT_ONCE: Final = 4_096
 _LONGEST_SHOWN: Final = 100
@@ -162,6 +162,9 @@ class Copying:
         insert = _Insert(self._exchange, session, copy, columns)
         if copy.condition:
             await insert.check_condition()
+        if copy.options.ignores_errors:
+            types = await session.run(copy_rejects.TYPES_QUERY.format(usual_columns(copy)))
+            insert.rejects = copy_rejects.Rejects(copy.options, names, types.rows[0][0])
         self._exchange.replies += replies.copy_in(len(columns), is_binary=is_binary)
         while (data := await self._next_data()) is not None:
             session.check_cancelled()
@@ -171,7 +174,9 @@ class Copying:
         if not count and not insert.excluded:  # It must still be allowed, and fire its statement triggers.
             await insert.without_rows(empty_insert_of(copy, names))
         self._advance(0, count, insert.excluded)
-        return await insert.finish() if is_atomic else count
+        count = await insert.finish() if is_atomic else count
+        self._exchange.tell(insert.rejects.summary() if insert.rejects else ())
+        return count
 
     async def _next_data(self) -> bytes | None:
         """The next piece of data, or None at the end. Raises `QueryCanceledError` if the client cancels the COPY.
@@ -201,6 +206,7 @@ class _Insert:
 
     Attributes:
         count, excluded: how many rows were inserted so far, and how many the condition has left out.
+        rejects: set for ON_ERROR ignore.
 
     Invariant: `_waiting` is emptied whenever `MAX_APPEND_BYTES` have arrived since the last INSERT.
     """
@@ -222,6 +228,9 @@ class _Insert:
         self._declared = bound_types(tuple(each.oid for each in self._types)) if self._is_binary else ()
         self._waiting_bytes = 0
         self.count = self.excluded = 0
+        self.rejects: copy_rejects.Rejects | None = None
+        self._sifted = 0
+        """How many of `_waiting` have passed `rejects`."""
 
     async def check_condition(self) -> None:
         """Raises `StatementFailed` if the condition is invalid."""
@@ -310,6 +319,11 @@ class _Insert:
     async def _insert(self) -> None:
         """Insert the rows that wait. If the node stops before the last of them, the others keep waiting."""
         self._session.check_cancelled()
+        if self.rejects is not None:
+            await self._sift(self.rejects)
+            if not self._waiting:
+                self._waiting_bytes = 0
+                return
         more = tuple(self._waiting[1:ROWS_AT_ONCE])
         self._session.start(self._sql, self._waiting[0], more=more, types=self._declared)
         try:
@@ -321,10 +335,29 @@ class _Insert:
         await self._exchange.flush_if_large()
         self._gathered.add(completion.tag, self._lines[: completion.runs])
         del self._waiting[: completion.runs], self._lines[: completion.runs]
+        self._sifted = len(self._waiting)
         self.count += completion.rows_affected
         self.excluded += completion.runs - completion.rows_affected
         if not self._waiting or self._waiting_bytes < MAX_APPEND_BYTES:  # Otherwise long rows would pile up.
             self._waiting_bytes = 0
+
+    async def _sift(self, rejects: copy_rejects.Rejects) -> None:
+        rows, lines = self._waiting[self._sifted :], self._lines[self._sifted :]
+        del self._waiting[self._sifted :], self._lines[self._sifted :]
+        self._session.start(rejects.query, (rejects.parameter(rows),))
+        try:
+            for each in rejects.sifted(rows, lines, (await self._session.final_reply()).rows[0][0]):
+                if isinstance(each, int):
+                    self._waiting.append(rows[each])
+                    self._lines.append(lines[each])
+                else:
+                    self._exchange.tell((each,))
+        except StatementFailed as failed:
+            raise failed.without_position() from None
+        except SqlError as error:
+            raise self._failed(ErrorInfo.of(error), rejects.line) from error
+        self._sifted = len(self._waiting)
+        await self._exchange.flush_if_large()
 
     def _located(self, error: ErrorInfo) -> StatementFailed:
         context, at = without_copied_row(error.context, len(self._waiting))
@@ -352,7 +385,7 @@ def usual_columns(copy: ast.Copy) -> str:
     """The condition on `pg_attribute` for the columns that a COPY FROM can fill."""
     return (
         f"attrelid OPERATOR(pg_catalog.=) pg_catalog.to_regclass({string_literal(_table(copy))}) "
-        "AND attnum OPERATOR(pg_catalog.>) 0 AND NOT attisdropped AND attgenerated OPERATOR(pg_catalog.<>) 's'"
+        "AND attnum OPERATOR(pg_catalog.>) 0 AND NOT attisdropped AND attgenerated OPERATOR(pg_catalog.=) ''"
     )
 
 
@@ -373,7 +406,7 @@ def number_columns(columns: Sequence[ColumnInfo]) -> list[int]:
 
 def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int | None:
     """The ordinal of the text whose conversion to its column's type fails with this message, if there is one."""
-    for at, (column, field) in enumerate(zip(columns, row, strict=True)):
+    for at, (column, field) in enumerate(zip(columns, row, strict=False)):
         if not isinstance(field, str):
             continue
         try:
@@ -387,6 +420,8 @@ def field_at_fault(columns: Sequence[ColumnInfo], row: Row, message: str) -> int
 def insert_of(copy: ast.Copy, names: Sequence[str]) -> str:
     """The INSERT for one row of data of a COPY FROM; see `ast.CopiedRow`."""
     insert = f"{_into(copy, names)} FOR COPY ({_parameters(names)})"
+    if copy.options.default is not None:
+        insert += f" DEFAULT ({_parameters(names, len(names))})"
     return f"{insert} WHERE {copy.condition}" if copy.condition else insert
 
 
@@ -400,8 +435,8 @@ def _plain_insert(copy: ast.Copy, names: Sequence[str]) -> str:
     return f"{_into(copy, names)} {f'VALUES ({_parameters(names)})' if names else 'DEFAULT VALUES'}"
 
 
-def _parameters(names: Sequence[str]) -> str:
-    return ", ".join(f"${number}" for number in range(1, len(names) + 1))
+def _parameters(names: Sequence[str], before: int = 0) -> str:
+    return ", ".join(f"${before + number}" for number in range(1, len(names) + 1))
 
 
 def _into(copy: ast.Copy, names: Sequence[str]) -> str:

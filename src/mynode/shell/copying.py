@@ -14,12 +14,14 @@ import trio
 
 from mynode.base.copy_errors import GatheredLines, without_copied_row
 from mynode.base.errors import ConfigError, MyNodeError
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
+from mynode.base.ids import Version
 from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
 from mynode.client.execute_many import Repetition
 from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
+from mynode.postgres.copy_rejects import TYPES_QUERY, Rejects
 from mynode.postgres.copying import (
     CHECK_REFERENCES,
     DEFER_REFERENCES,
@@ -218,6 +220,7 @@ class Incoming:
         self._layout: Layout | None = None
         self._dates = DateOrder(())
         self._gathered = GatheredLines()
+        self._rejects: Rejects | None = None
         self.count = 0
 
     @classmethod
@@ -238,6 +241,9 @@ class Incoming:
         incoming = cls(session, copy, columns, tell, is_file=is_file)
         if is_file and (await session.execute(_HAS_DATE_ORDER)).rows[0] == (False,):
             incoming._dates = DateOrder(columns)
+        if copy.options.ignores_errors:
+            types = await session.execute(TYPES_QUERY.format(usual_columns(copy)))
+            incoming._rejects = Rejects(copy.options, incoming._names, types.rows[0][0])
         if session.transaction_status is TransactionStatus.IDLE:
             if (await session.execute("SHOW copy_from_atomic_enabled")).rows[0] == ("off",):
                 return incoming
@@ -283,6 +289,8 @@ class Incoming:
                 await self._finish()
             elif (doubt := self._dates.problem) is not None:
                 self.warning = f"line {doubt.line}: {doubt.error.message}, and was read month first"
+        if self._rejects is not None:
+            self._tell(Result((), [], "COPY", -1, Version(0), notices=self._rejects.summary()))
         if self._is_own_transaction:
             self._tell(await self._session.commit())
         return self.count
@@ -314,6 +322,9 @@ class Incoming:
                 lines.append(self._reader.line)
         except SqlError as error:
             unreadable = Problem(self._reader.line, error)  # An earlier line may have an error, too.
+        if self._rejects is not None and rows:
+            good = await self._good_ordinals(self._rejects, rows, lines)
+            rows, lines = [rows[at] for at in good], [lines[at] for at in good]
         repetition = Repetition(self._insert, rows)
         try:
             while (call := repetition.next_call()) is not None:
@@ -329,6 +340,18 @@ class Incoming:
             raise
         self._refuse(unreadable)
         self.count += repetition.result.rows_affected
+
+    async def _good_ordinals(self, rejects: Rejects, rows: Sequence[Fields], lines: Sequence[int]) -> list[int]:
+        result, good = await self._session.execute(rejects.query, (rejects.parameter(rows),)), list[int]()
+        try:
+            for each in rejects.sifted(rows, lines, result.rows[0][0]):
+                if isinstance(each, int):
+                    good.append(each)
+                else:
+                    self._tell(replace(result, notices=(each,)))
+        except SqlError as error:
+            self._refuse(Problem(rejects.line, error))
+        return good
 
     def _refuse(self, problem: Problem | None) -> None:
         if problem is not None:

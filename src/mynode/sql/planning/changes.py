@@ -239,6 +239,8 @@ class ChangePlanner:
         for column, node in zip(targets.values(), source.values, strict=True):
             _refuse_generated(column, statement, node.position)
             values.append(copied_values.read(binder, node, column, for_condition=source.where is not None))
+        for at, (column, node) in enumerate(zip(targets.values(), source.defaults, strict=False)):
+            values[at] = copied_values.or_default(values[at], binder.condition(node, "DEFAULT"), column, self._ids)
         if source.where is None:
             row = self._full_row(table, dict(zip(targets, values, strict=True)))
             return value_rows([(row, binder.take_pending())], columns, self._ids)

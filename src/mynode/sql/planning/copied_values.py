@@ -8,15 +8,18 @@ from __future__ import annotations
 from collections.abc import Callable
 from functools import partial
 
+from mynode.base.sql_errors import BadCopyFileFormatError
 from mynode.relation.schema import Column
 from mynode.sql.binding.binder import Binder
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.stored_expressions import default_of
 from mynode.sql.functions.function import Function
-from mynode.sql.plan.expressions import Call, Expression
+from mynode.sql.plan.expressions import Call, Case, Expression
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, parse_array
 from mynode.values.interval_texts import parse_interval
 from mynode.values.numeric import with_scale
-from mynode.values.types import INTERVAL, NUMERIC, TEXT, UNKNOWN, Category, Value
+from mynode.values.types import BOOLEAN, INTERVAL, NUMERIC, TEXT, UNKNOWN, Category, Value
 
 
 def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition: bool) -> Expression:
@@ -37,3 +40,19 @@ def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition:
         change = partial(change_elements, change=change) if type_.element else change
         value = Call(Function("rounded", (type_.base,), type_.base, change), (value,))
     return value
+
+
+def or_default(value: Expression, is_marked: Expression, column: Column, ids: ColumnIds) -> Expression:
+    """The column's default where the data has the marker of the option DEFAULT, and elsewhere the value."""
+
+    def refuse(_: Value) -> Value:
+        detail = f'Column "{column.name}" has no default value.'
+        raise BadCopyFileFormatError("unexpected default marker in COPY data", detail=detail)
+
+    has_default = column.identity or column.default or (column.domain and column.domain.default)
+    default = (
+        default_of(column, ids)
+        if has_default
+        else Call(Function("default", (BOOLEAN,), value.type, refuse), (is_marked,))
+    )
+    return Case(None, ids.id(), ((is_marked, default),), value, value.type)

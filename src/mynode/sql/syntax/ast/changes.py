@@ -33,16 +33,18 @@ class ConstantRows(Located):
 
 
 class CopiedRow(Located):
-    """`FOR COPY (values) [WHERE where]`: one row of a COPY FROM.
+    """`FOR COPY (values) [DEFAULT (defaults)] [WHERE where]`: one row of a COPY FROM.
 
     Attributes:
         names: the columns as `where` calls them. For a view, the planner renames those of the `Insert`.
+        defaults: empty, or for each value a condition under which the column gets its default instead.
     """
 
     values: tuple[Expression, ...]
     names: tuple[str, ...]
     where: Expression | None
     position: int
+    defaults: tuple[Expression, ...] = ()
 
 
 PathStep: TypeAlias = ArrayPart | Identifier

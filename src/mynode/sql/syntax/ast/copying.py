@@ -34,6 +34,10 @@ class CopyOptions(Frozen):
         header_rows: how many rows at the beginning are not data. The last of them has the names.
         encoding: Python's name of the character set.
         decimal: the decimal mark of numbers, which may then have groups of digits; empty for numbers as in SQL.
+        default: the text that means the column's default, if there is one.
+        ignores_errors: ON_ERROR ignore.
+        reject_limit: how many rows that may leave out; 0 for any number.
+        log_verbosity: `silent`, `default` or `verbose`.
     """
 
     format: CopyFormat = CopyFormat.TEXT
@@ -48,6 +52,10 @@ class CopyOptions(Frozen):
     header_rows: int = 0
     encoding: str = "utf-8"
     decimal: str = ""
+    default: str | None = None
+    ignores_errors: bool = False
+    reject_limit: int = 0
+    log_verbosity: str = "default"
 
 
 class Copy(Located):

@@ -162,13 +162,25 @@ def _checked(given: _Given, *, is_from: bool) -> ast.CopyOptions:
             raise
     if "escape" not in given:
         options = replace(options, escape=options.quote)
-    if options.delimiter in options.null:
-        raise InvalidParameterValueError("COPY delimiter must not appear in the NULL specification")
     if form is ast.CopyFormat.CSV and options.delimiter == options.quote:
         raise InvalidParameterValueError("COPY delimiter and quote must be different")
-    if form is ast.CopyFormat.CSV and options.quote in options.null:
-        raise InvalidParameterValueError("CSV quote character must not appear in the NULL specification")
+    _check_marker("NULL", options.null, options, InvalidParameterValueError)
+    if options.default == options.null:
+        raise FeatureNotSupportedError("NULL specification and DEFAULT specification cannot be the same")
+    if options.default is not None:
+        _check_marker("DEFAULT", options.default, options, FeatureNotSupportedError)
+    if options.reject_limit and not options.ignores_errors:
+        raise InvalidParameterValueError("COPY REJECT_LIMIT requires ON_ERROR to be set to IGNORE")
     return options
+
+
+def _check_marker(name: str, text: str, options: ast.CopyOptions, error: type[SqlError]) -> None:
+    if "\n" in text or "\r" in text:
+        raise InvalidParameterValueError(f"COPY {name.lower()} representation cannot use newline or carriage return")
+    if options.delimiter in text:
+        raise error(f"COPY delimiter must not appear in the {name} specification")
+    if options.format is ast.CopyFormat.CSV and options.quote in text:
+        raise error(f"CSV quote character must not appear in the {name} specification")
 
 
 def _format(given: _Given) -> ast.CopyFormat:
@@ -189,6 +201,8 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
             return options
         case "encoding":
             return replace(options, encoding=_encoding(_text(name, value)))
+        case _ if name in _ERROR_HANDLING:
+            return _with_error_handling(options, name, _text(name, value).lower(), is_from=is_from)
     if name not in _NEEDS_CSV and options.format is ast.CopyFormat.BINARY:
         raise SqlSyntaxError(f"cannot specify {name.upper()} in BINARY mode")
     if name in _NEEDS_CSV and not is_csv:
@@ -200,10 +214,9 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
         case "delimiter":
             return replace(options, delimiter=_delimiter(_text(name, value), is_csv=is_csv))
         case "null":
-            null = _text(name, value)
-            if "\n" in null or "\r" in null:
-                raise InvalidParameterValueError("COPY null representation cannot use newline or carriage return")
-            return replace(options, null=null)
+            return replace(options, null=_text(name, value))
+        case "default":
+            return replace(options, default=_text(name, value))
         case "header":
             return _with_header(options, value, is_from=is_from)
         case "decimal":
@@ -226,7 +239,25 @@ def _with_option(options: ast.CopyOptions, name: str, value: _Value, *, is_from:
             return replace(options, force_null=columns)
 
 
+def _with_error_handling(options: ast.CopyOptions, name: str, value: str, *, is_from: bool) -> ast.CopyOptions:
+    match name, value:
+        case "log_verbosity", "silent" | "default" | "verbose":
+            return replace(options, log_verbosity=value)
+        case "on_error", _ if not is_from:
+            raise InvalidParameterValueError("COPY ON_ERROR cannot be used with COPY TO")
+        case "on_error", "ignore" if options.format is ast.CopyFormat.BINARY:
+            raise SqlSyntaxError("only ON_ERROR STOP is allowed in BINARY mode")
+        case "on_error", "stop" | "ignore":
+            return replace(options, ignores_errors=value == "ignore")
+        case "reject_limit", _:
+            if not (value.isascii() and value.isdecimal() and len(value) < 19 and int(value)):
+                raise InvalidParameterValueError(f"REJECT_LIMIT ({value}) must be greater than zero")
+            return replace(options, reject_limit=int(value))
+    raise InvalidParameterValueError(f'COPY {name.upper()} "{value}" not recognized')
+
+
 _DIRECTIONS: Final[Mapping[str, bool]] = {
+    "default": True,
     "force_quote": False,
     "force_not_null": True,
     "force_null": True,
@@ -234,7 +265,10 @@ _DIRECTIONS: Final[Mapping[str, bool]] = {
 }
 """Options that only one direction has: True for COPY FROM, False for COPY TO."""
 _NEEDS_CSV: Final = frozenset(("quote", "escape", "force_quote", "force_not_null", "force_null"))
-_KNOWN: Final = frozenset(("format", "freeze", "encoding", "delimiter", "null", "header", "decimal", *_NEEDS_CSV))
+_ERROR_HANDLING: Final = ("on_error", "reject_limit", "log_verbosity")
+_KNOWN: Final = frozenset(
+    ("format", "freeze", "encoding", "delimiter", "null", "header", *_DIRECTIONS, *_NEEDS_CSV, *_ERROR_HANDLING)
+)
 _ENCODINGS: Final = {
     **dict.fromkeys(("utf8", "unicode"), "utf-8"),
     **{f"{prefix}{number}": f"cp{number}" for prefix in ("win", "windows") for number in range(1250, 1259)},

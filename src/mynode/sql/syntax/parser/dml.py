@@ -65,9 +65,15 @@ def _parse_insert_source(cursor: Cursor) -> ast.Values | ast.ConstantRows | ast.
 
 
 def _parse_copied_row(cursor: Cursor, columns: tuple[ast.Identifier, ...]) -> ast.CopiedRow:
-    """`FOR COPY (values) [WHERE condition]`, with a value for each of the columns."""
+    """`FOR COPY (values) [DEFAULT (conditions)] [WHERE condition]`, with a value for each of the columns."""
     position = cursor.advance().position
     cursor.advance()
+    values = _parse_for_each(cursor, columns)
+    defaults = _parse_for_each(cursor, columns) if cursor.accept("DEFAULT") else ()
+    return ast.CopiedRow(values, tuple(column.name for column in columns), _parse_where(cursor), position, defaults)
+
+
+def _parse_for_each(cursor: Cursor, columns: tuple[ast.Identifier, ...]) -> tuple[ast.Expression, ...]:
     cursor.expect("(")
     values: list[ast.Expression] = []
     for _ in columns:
@@ -75,7 +81,7 @@ def _parse_copied_row(cursor: Cursor, columns: tuple[ast.Identifier, ...]) -> as
             cursor.expect(",")
         values.append(parse_expression(cursor))
     cursor.expect(")")
-    return ast.CopiedRow(tuple(values), tuple(column.name for column in columns), _parse_where(cursor), position)
+    return tuple(values)
 
 
 def _parse_constant_rows(cursor: Cursor) -> ast.ConstantRows | None:
