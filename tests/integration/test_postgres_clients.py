@@ -259,6 +259,28 @@ async def test_a_copy_that_fails_leaves_nothing_and_names_the_line(url: str) -> 
     assert await in_thread(work) == (lines, (0,))
 
 
+async def test_a_copy_can_skip_bad_values_and_fill_in_defaults(url: str) -> None:
+    def work() -> object:
+        notices, statement = (
+            [],
+            "COPY t FROM STDIN (ON_ERROR ignore, REJECT_LIMIT 3, LOG_VERBOSITY verbose, DEFAULT 'D')",
+        )
+        with psycopg.connect(url, autocommit=True) as connection, connection.cursor() as cursor:
+            connection.add_notice_handler(lambda notice: notices.append(notice.message_primary.partition("ty ")[2]))
+            cursor.execute("CREATE DOMAIN given AS int NOT NULL DEFAULT 7")
+            cursor.execute("CREATE TABLE t (a given, b varchar(2), c int GENERATED ALWAYS AS (a + 1))")
+            with cursor.copy(statement) as copy:
+                copy.write("x\tok\nD\tok\n\\N\tok\n1\tlong\n2\t\\N\n")
+            told = notices.copy()
+            for data, error in (("x\tok\n" * 4, "22P02"), ("1\tD\n", "22P04"), ("1\n", "22P04")):
+                with pytest.raises(psycopg.errors.lookup(error)), cursor.copy(statement) as copy:
+                    copy.write(data)
+            return told, connection.execute("SELECT * FROM t ORDER BY a").fetchall()
+
+    told = ['at line 1 for column "a": "x"', 'at line 3 for column "a": null input', 'at line 4 for column "b": "long"']
+    assert await in_thread(work) == ([*told, ""], [(2, None, 3), (7, "ok", 8)])
+
+
 async def test_a_copy_in_parts_keeps_the_rows_before_an_error(url: str) -> None:
     def work() -> object:
         data, counts = 3 * f"{'x' * MAX_APPEND_BYTES}\n" + "too\tmany\n", []

@@ -11,7 +11,7 @@ letter:
 | w      | UPDATE     | tables, views    | U      | USAGE     | schemas, sequences  |
 | d      | DELETE     | tables, views    | C      | CREATE    | schemas, databases  |
 | D      | TRUNCATE   | tables, views    | c, T   | CONNECT, TEMPORARY | databases  |
-| X      | EXECUTE    | routines         |        |           |                     |
+| X      | EXECUTE    | routines         | m      | MAINTAIN  | tables, views       |
 
 A star after a letter means that the role may give this privilege to others.
 
@@ -20,7 +20,7 @@ The superuser `mynode` always exists. It has no record until it is changed.
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from contextvars import ContextVar
 from dataclasses import dataclass, field, fields
 from typing import Final, NamedTuple
@@ -52,9 +52,10 @@ PRIVILEGES: Final = {
     "C": "CREATE",
     "T": "TEMPORARY",
     "c": "CONNECT",
+    "m": "MAINTAIN",
 }
 """The names of the privileges, in PostgreSQL's order."""
-OF_TABLES: Final = "arwdDxt"
+OF_TABLES: Final = "arwdDxtm"
 OF_COLUMNS: Final = "arwx"
 OF_LARGE_OBJECTS: Final = "rw"
 OF_SEQUENCES: Final = "rwU"
@@ -62,6 +63,7 @@ OF_SCHEMAS: Final = "UC"
 OF_DATABASES: Final = "CTc"
 SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, USAGE, CREATE, CONNECT, TEMPORARY = "rawdDxUCcT"
 EXECUTE: Final = "X"
+MAINTAIN: Final = "m"
 OF_KINDS: Final = {"r": OF_TABLES, "S": OF_SEQUENCES, "n": OF_SCHEMAS, "f": EXECUTE}
 """The privileges for each `DefaultGrants.kind`."""
 OWNERSHIP: Final = ""
@@ -98,10 +100,24 @@ class Grant(NamedTuple):
 
 
 class Membership(NamedTuple):
-    """Membership in another role. `is_admin`: the member can add and remove others."""
+    """Membership in another role; see `sql.ddl.memberships`.
+
+    Attributes:
+        is_admin: the member can add and remove others.
+        inherits: the member has the role's privileges. None if it `is_older`: then `Role.inherits` decides.
+        may_set: the member can use SET ROLE.
+    """
 
     role: int
     is_admin: bool = False
+    inherits: bool | None = None
+    may_set: bool = True
+    grantor: int = SUPERUSER_ID
+
+    @property
+    def is_older(self) -> bool:
+        """Whether it is from a release before 0.4.0. Its grantor is unknown, so any admin can revoke it."""
+        return self.inherits is None
 
 
 class DefaultGrants(NamedTuple):
@@ -134,7 +150,7 @@ class Role:
     Attributes:
         password: a verifier; see `base.security.scram`.
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
-        inherits: it has the privileges of the roles it is a member of. Otherwise, it must use SET ROLE.
+        inherits: the default for the option INHERIT of its new memberships.
         connection_limit: how many sessions it may have; -1 for any number.
         defaults: set by ALTER DEFAULT PRIVILEGES in an older release.
     """
@@ -154,10 +170,15 @@ class Role:
     connection_limit: int = -1
     comment: str | None = None
 
+    def inherits_from(self, membership: Membership) -> bool:
+        """Whether one of its memberships gives it the other role's privileges."""
+        return self.inherits if membership.inherits is None else membership.inherits
+
 
 READ_ALL_SETTINGS, READ_ALL_STATS, SIGNAL_BACKEND, READ_ALL_DATA, WRITE_ALL_DATA = 3_374, 3_375, 4_200, 6_181, 6_182
 CREATE_SUBSCRIPTION: Final = 6_304
 """The ids of PostgreSQL's predefined roles."""
+MAINTAIN_ALL: Final = 6_337
 DATABASE_OWNER: Final = 6_171
 """The role whose only member is the owner of the current database; see `privileges.reached_here`."""
 ALWAYS: Final = (
@@ -171,6 +192,7 @@ ALWAYS: Final = (
     Role(READ_ALL_DATA, "pg_read_all_data"),
     Role(WRITE_ALL_DATA, "pg_write_all_data"),
     Role(CREATE_SUBSCRIPTION, "pg_create_subscription"),
+    Role(MAINTAIN_ALL, "pg_maintain"),
     # What these allow does not exist in MyNode, or needs no privilege. Dumps and installers grant them all the same.
     Role(3_377, "pg_stat_scan_tables"),
     Role(4_544, "pg_checkpoint"),
@@ -189,6 +211,8 @@ def encode_role(role: Role) -> bytes:
     usual = Role(role.id, role.name)
     values = {field.name: getattr(role, field.name) for field in fields(role)}
     changed = {name: value for name, value in values.items() if name in _NAMES or value != getattr(usual, name)}
+    if "member_of" in changed:  # An older record is encoded as it was.
+        changed["member_of"] = [each[:2] if each == Membership(*each[:2]) else each for each in role.member_of]
     if "connection_limit" in changed:
         changed["connections"] = changed.pop("connection_limit")
     encoded: bytes = msgpack.packb(changed)
@@ -296,14 +320,29 @@ def old_defaults(roles: Roles, schema: str | None) -> tuple[DefaultGrants, ...]:
 def reached(roles: Roles, role: Role, *, by_set_role: bool = False) -> frozenset[int]:
     """The ids of the roles whose privileges a role has: itself, and the roles it is a direct or indirect member of.
 
-    `by_set_role` adds the roles that it can use only after SET ROLE.
+    With `by_set_role`, the roles that it can become by SET ROLE instead.
     """
+    return _followed(roles, role, (lambda _, membership: membership.may_set) if by_set_role else Role.inherits_from)
+
+
+def memberships_of(roles: Roles, role: Role) -> frozenset[int]:
+    """The role's id, and those of all roles of which it is a direct or indirect member, whatever the options."""
+    return _followed(roles, role, lambda *_: True)
+
+
+def administered_by(roles: Roles, role: Role) -> set[int]:
+    """The ids of the roles on which it has the ADMIN option, itself or through any membership."""
+    ids = memberships_of(roles, role)
+    return {each.role for other in roles.values() if other.id in ids for each in other.member_of if each.is_admin}
+
+
+def _followed(roles: Roles, role: Role, counts: Callable[[Role, Membership], bool]) -> frozenset[int]:
     found = {role.id: role}
     waiting = [role]
     while waiting:
         member = waiting.pop()
-        for membership in member.member_of if member.inherits or by_set_role else ():
-            above = role_with(roles, membership.role)
+        for membership in member.member_of:
+            above = role_with(roles, membership.role) if counts(member, membership) else None
             if above is not None and above.id not in found:
                 found[above.id] = above
                 waiting.append(above)

@@ -514,7 +514,6 @@ _VACUUM_AGES: Final = {
 _PLAIN_LOCALE: Final = ("C", "POSIX", "C.UTF-8", "C.utf8", "")
 _FIXED: Final[Mapping[str, tuple[Reader, str, *tuple[str, ...]]]] = {
     "array_nulls": (read_boolean, "on"),
-    "createrole_self_grant": (any_text, ""),
     "default_table_access_method": (any_text, "heap"),
     "default_tablespace": (any_text, "", "pg_default"),
     "default_with_oids": (read_boolean, "off"),
@@ -622,6 +621,11 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "client_encoding": Setting("UTF8", "The client's character set.", read_encoding),
     "client_min_messages": Setting(
         "notice", "The lowest severity of notices that are sent to the client.", OneOf(_MESSAGE_LEVELS)
+    ),
+    "createrole_self_grant": Setting(
+        "",
+        "What the creator of a role grants itself besides ADMIN.",
+        OneOf(("", "inherit", "set", "inherit, set", "inherit,set", "set, inherit", "set,inherit")),
     ),
     "copy_from_atomic_enabled": Setting(
         "on", "Whether COPY FROM is one transaction. If off, it commits in parts and has no size limit.", read_boolean

@@ -29,7 +29,7 @@ GRANT SELECT ON t TO lead WITH GRANT OPTION
 --> ERROR 0LP01
 GRANT INSERT ON t TO PUBLIC
 TABLE public.acl
---> [t|{boss=arwdDxt/boss,lead=a*r*/boss,team=a*r*/boss,bob=a*r*/lead,bob=r/team,=a/bob}]
+--> [t|{boss=arwdDxtm/boss,lead=a*r*/boss,team=a*r*/boss,bob=a*r*/lead,bob=r/team,=a/bob}]
 SELECT grantor, grantee, privilege_type, is_grantable FROM information_schema.table_privileges WHERE table_name = 't'
 --> [bob|PUBLIC|INSERT|NO]
 --> [lead|bob|INSERT|YES]
@@ -43,14 +43,14 @@ REVOKE GRANT OPTION FOR INSERT ON t FROM lead RESTRICT
 --> ERROR 2BP01
 REVOKE GRANT OPTION FOR INSERT ON t FROM lead CASCADE
 TABLE public.acl
---> [t|{boss=arwdDxt/boss,lead=ar*/boss,team=a*r*/boss,bob=r*/lead,bob=r/team}]
+--> [t|{boss=arwdDxtm/boss,lead=ar*/boss,team=a*r*/boss,bob=r*/lead,bob=r/team}]
 DROP ROLE team
 --> ERROR 2BP01
 REVOKE SELECT ON t FROM lead CASCADE
 SELECT has_table_privilege('bob', 't', 'SELECT'), has_table_privilege('bob', 't', 'SELECT WITH GRANT OPTION'), has_table_privilege('public', 't', 'INSERT')
 --> [t|f|f]
 TABLE public.acl
---> [t|{boss=arwdDxt/boss,lead=a/boss,team=a*r*/boss,bob=r/team}]
+--> [t|{boss=arwdDxtm/boss,lead=a/boss,team=a*r*/boss,bob=r/team}]
 
 -- A grant option from another source keeps what was passed on.
 GRANT SELECT ON t TO ann WITH GRANT OPTION
@@ -59,15 +59,15 @@ GRANT SELECT ON t TO lead
 RESET ROLE
 REVOKE SELECT ON t FROM ann
 TABLE public.acl
---> [t|{boss=arwdDxt/boss,lead=a/boss,team=a*r*/boss,bob=r/team,lead=r/ann}]
+--> [t|{boss=arwdDxtm/boss,lead=a/boss,team=a*r*/boss,bob=r/team,lead=r/ann}]
 
 -- A new owner takes the old one's place as grantee and grantor.
 ALTER TABLE t OWNER TO team
 TABLE public.acl
---> [t|{team=a*r*wdDxt/team,lead=a/team,bob=r/team,lead=r/ann}]
+--> [t|{team=a*r*wdDxtm/team,lead=a/team,bob=r/team,lead=r/ann}]
 ALTER TABLE t OWNER TO boss
 TABLE public.acl
---> [t|{boss=a*r*wdDxt/boss,lead=a/boss,bob=r/boss,lead=r/ann}]
+--> [t|{boss=a*r*wdDxtm/boss,lead=a/boss,bob=r/boss,lead=r/ann}]
 DROP TABLE t
 
 -- An owner can give up privileges, and take them back.
@@ -106,8 +106,8 @@ ALTER SEQUENCE audit_id_seq OWNER TO bob
 ALTER TABLE audit OWNER TO bob
 TABLE public.acl
 --> [audit_id_seq|{bob=rwU/bob}]
---> [audit|{bob=arwdDxt/bob}]
---> [through|{boss=arwdDxt/boss}]
+--> [audit|{bob=arwdDxtm/bob}]
+--> [through|{boss=arwdDxtm/boss}]
 DROP TABLE audit CASCADE
 
 -- The same holds for functions, schemas and large objects.
@@ -164,13 +164,13 @@ SELECT defaclnamespace = 0, defaclobjtype, defaclacl FROM pg_default_acl
 --> [f|r|{=a/boss,bob=a/boss}]
 --> [t|S|{}]
 --> [t|f|{boss=X/boss}]
---> [t|r|{boss=arwDxt/boss,bob=r/boss}]
+--> [t|r|{boss=arwDxtm/boss,bob=r/boss}]
 SET ROLE boss
 CREATE TABLE later (a int PRIMARY KEY)
 CREATE FUNCTION g() RETURNS int LANGUAGE sql RETURN 1
 RESET ROLE
 TABLE public.acl
---> [later|{=a/boss,boss=arwDxt/boss,bob=ar/boss}]
+--> [later|{=a/boss,boss=arwDxtm/boss,bob=ar/boss}]
 SELECT proacl FROM pg_proc WHERE proname = 'g'
 --> [{boss=X/boss}]
 ALTER DEFAULT PRIVILEGES FOR ROLE boss GRANT ALL ON SEQUENCES TO boss
@@ -203,13 +203,13 @@ BEGIN
 DROP OWNED BY bob
 DROP ROLE bob
 TABLE public.acl
---> [later|{=a/boss,boss=arwDxt/boss}]
+--> [later|{=a/boss,boss=arwDxtm/boss}]
 ROLLBACK
 DROP OWNED BY boss
 --> ERROR 2BP01
 REASSIGN OWNED BY boss TO bob
 SELECT relacl FROM public.acl WHERE relname = 'later'
---> [{=a/bob,bob=arwDxt/bob}]
+--> [{=a/bob,bob=arwDxtm/bob}]
 DROP OWNED BY boss, bob CASCADE
 DROP ROLE boss, bob
 SELECT count(*) FROM pg_namespace WHERE nspname = 's'

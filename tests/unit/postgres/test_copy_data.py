@@ -100,6 +100,11 @@ def test_the_end_marker_ends_the_data() -> None:
     assert rows("1\t2\n\\.\nwhatever\n") == [("1", "2")]
 
 
+def test_the_end_marker_of_csv_is_data_unless_it_is_last() -> None:
+    data = b"a\n\\.\nb\n\\.\n"
+    assert read(reader_for(options("CSV"), ["only"]), data) == [("a",), ("\\.",), ("b",)]
+
+
 def test_null_is_what_the_options_say() -> None:
     assert rows('x,"x"\n', "CSV NULL 'x'") == [(None, "x")]
     assert rows('x,"x"\n', "(FORMAT csv, NULL 'x', FORCE_NULL (b), FORCE_NOT_NULL (a))") == [("x", None)]

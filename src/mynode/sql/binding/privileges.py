@@ -30,6 +30,8 @@ from mynode.relation.roles import (
     FIRST_IDENTITY,
     FOR_SUPERUSERS,
     INSERT,
+    MAINTAIN,
+    MAINTAIN_ALL,
     OF_DATABASES,
     OF_SCHEMAS,
     OF_SEQUENCES,
@@ -368,6 +370,8 @@ def has_privilege(
         table, slot = catalog.tables[on.belongs_to[0]], ANY_COLUMN if privilege == USAGE else on.belongs_to[1]
         if is_granted(catalog, role, table, _THROUGH_TABLE[privilege], column=slot):
             return True
+    if privilege == MAINTAIN:  # An owner always has it, because a list from before MAINTAIN existed cannot say so.
+        return not reached_here(catalog, role).isdisjoint((MAINTAIN_ALL, on.owner))
     return not reached_here(catalog, role).isdisjoint(_FOR_ALL_DATA.get((type(on), privilege), ()))
 
 

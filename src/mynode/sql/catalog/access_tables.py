@@ -12,6 +12,7 @@ from mynode.relation.acl import Acl, has_columns
 from mynode.relation.defaults import EVERY_DATABASE, SYSTEM, Scope
 from mynode.relation.roles import (
     EVERYBODY,
+    MAINTAIN,
     OF_COLUMNS,
     OF_KINDS,
     PRIVILEGES,
@@ -36,7 +37,7 @@ _HIDDEN: Final = "********"
 
 
 def access_list(on: Object, objects: CatalogObjects) -> Value:
-    """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxt/ada,bob=r/ada}`; NULL if it has only the
+    """The privileges on an object as PostgreSQL writes them: `{ada=arwdDxtm/ada,bob=r/ada}`; NULL if it has only the
     default privileges.
     """
     usual = Database().grants if isinstance(on, Database) else USUAL_GRANTS if isinstance(on, Routine) else ()
@@ -131,11 +132,8 @@ def _groups(objects: CatalogObjects) -> Iterator[Row]:
 def _members(objects: CatalogObjects) -> Iterator[Row]:
     memberships = ((role, membership) for role in _roles(objects) for membership in role.member_of)
     for oid, (role, membership) in enumerate(memberships, FIRST_ID):
-        yield oid, membership.role, role.id, _roles_first(objects), membership.is_admin, role.inherits, True
-
-
-def _roles_first(objects: CatalogObjects) -> int:
-    return next(_roles(objects)).id
+        options = membership.is_admin, role.inherits_from(membership), membership.may_set
+        yield oid, membership.role, role.id, membership.grantor, *options
 
 
 def _defaults(objects: CatalogObjects) -> Iterator[Row]:
@@ -182,7 +180,7 @@ def _tables_and_views(objects: CatalogObjects) -> Iterator[Table | View]:
 def _table_privileges(objects: CatalogObjects, *, with_public: bool) -> Iterator[Row]:
     for on in _tables_and_views(objects):
         for names, letter, is_grantable, column in _given(on, objects, with_public=with_public):
-            if column is None:
+            if column is None and letter != MAINTAIN:  # The SQL standard does not have it.
                 yield *names, on.name, PRIVILEGES[letter], is_grantable, "YES" if letter == SELECT else "NO"
 
 

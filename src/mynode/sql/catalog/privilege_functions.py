@@ -23,9 +23,9 @@ from mynode.relation.roles import (
     OF_SEQUENCES,
     OF_TABLES,
     PRIVILEGES,
-    Membership,
     Role,
-    reached,
+    administered_by,
+    memberships_of,
     role_with,
 )
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, View
@@ -37,6 +37,7 @@ from mynode.sql.binding.privileges import (
     find_role,
     has_privilege,
     is_member,
+    role_today,
 )
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, CatalogObjects, Relation
 from mynode.sql.catalog.system_tables import SystemTable
@@ -103,11 +104,13 @@ def has_any_privilege(
 
 
 def _has_role(catalog: Catalog, role: Role, above: Role, name: str, with_option: bool) -> bool:
-    if not is_member(catalog, role, above, by_set_role=with_option or name.upper() != "USAGE"):
+    if (present := catalog.present) and not _has_role(present, role_today(role, present), above, name, with_option):
         return False
-    members = reached(catalog.roles, role, by_set_role=True)
-    admins = (each for each in catalog.roles.values() if Membership(above.id, True) in each.member_of)
-    return not with_option or role.is_superuser or any(each.id in members for each in admins)
+    if with_option:
+        return role.is_superuser or above.id in administered_by(catalog.roles, role)
+    if name.upper() == "MEMBER" and above.id in memberships_of(catalog.roles, role):
+        return True
+    return is_member(catalog, role, above, by_set_role=name.upper() == "SET")
 
 
 def without_option(text: str) -> tuple[str, bool]:

@@ -52,7 +52,7 @@ from mynode.sql.binding.privileges import (
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.tables import system_table
 from mynode.sql.ddl.grants import Granting
-from mynode.sql.ddl.role_changes import change_role
+from mynode.sql.ddl.role_changes import change_role, revoke_granted_by
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.schema.types import find_type
@@ -127,6 +127,7 @@ class _AccessChange:
             case ast.ChangeOwned(roles, None):
                 ids = self._owners(roles, "drop")
                 self._revoke_from(ids)
+                revoke_granted_by(self._context, ids)
                 routines.drop_owned(ids, self._context, cascade=statement.cascade)
                 return Completion("DROP OWNED", -1)
             case ast.ChangeOwned(roles, owner) if owner is not None:

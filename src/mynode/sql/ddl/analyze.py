@@ -9,7 +9,7 @@ from mynode.base.errors import NoQuorumError
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import SqlError
 from mynode.relation.computed import index_expressions
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.roles import MAINTAIN, OWNERSHIP
 from mynode.relation.schema import Table
 from mynode.relation.statistics.gathering import analyze, distribution
 from mynode.relation.statistics.records import Distribution, expression_slots
@@ -30,17 +30,17 @@ _NO_VALUES: Final = Distribution("", 0, 0, 0, (), (), ())
 
 
 def analyze_tables(node: plan.Analyze, context: ExecutionContext) -> Completion:
-    """Analyze the tables that the current role owns, or all of them for the owner of the database."""
+    """Analyze the tables on which the current role has MAINTAIN, or all of them for the owner of the database."""
     if context.settings is not None and context.settings.get("transaction_read_only") == "on":
         return Completion(node.tag, -1, notices=(_warning("statistics are not stored in a read-only transaction"),))
     catalog = context.unrecorded_catalog()
     role, notices = current_role(catalog), list[Notice]()
     use_types(catalog)  # for the expressions of indexes
     for table, ordinals in node.tables:
-        if any(has_privilege(catalog, role, owned, OWNERSHIP) for owned in (table, catalog.here)):
+        if has_privilege(catalog, role, table, MAINTAIN) or has_privilege(catalog, role, catalog.here, OWNERSHIP):
             notices += _analyze_tree(table, ordinals, context, is_automatic=node.is_automatic)
         else:
-            notices.append(_warning(f'skipping "{table.name}" --- only table or database owner can analyze it'))
+            notices.append(_warning(f'permission denied to analyze "{table.name}", skipping it'))
     return Completion(node.tag, -1, notices=tuple(notices))
 
 

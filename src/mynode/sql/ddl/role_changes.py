@@ -4,7 +4,8 @@ Like those in `access_changes`, these statements are rare and small, so they hav
 that its transaction sees.
 
 As in PostgreSQL 16, CREATEROLE alone gives no power over existing roles: whoever changes a role, or its members, must
-be a member WITH ADMIN OPTION. The creator of a role becomes one.
+be a member WITH ADMIN OPTION. The creator of a role becomes one, but gets nothing else unless `createrole_self_grant`
+says so.
 """
 
 from __future__ import annotations
@@ -19,9 +20,7 @@ from mynode.base.security.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
-    FeatureNotSupportedError,
     InsufficientPrivilegeError,
-    InvalidGrantError,
     InvalidParameterValueError,
     ObjectInUseError,
     ReservedNameError,
@@ -32,15 +31,14 @@ from mynode.relation.catalog import Catalog, drop_role, mark_changed, new_role_i
 from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default, drop_defaults
 from mynode.relation.roles import (
     ALWAYS,
-    DATABASE_OWNER,
     EVERYBODY,
     FOR_SUPERUSERS,
     OWNERSHIP,
     SUPERUSER_ID,
-    Membership,
     Role,
+    administered_by,
     identity,
-    reached,
+    role_with,
 )
 from mynode.relation.schema import Database, Schema
 from mynode.sql.binding.privileges import (
@@ -53,6 +51,7 @@ from mynode.sql.binding.privileges import (
     objects_in,
     role_named,
 )
+from mynode.sql.ddl.memberships import Memberships
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.system import settings_of
 from mynode.sql.plan.result import Completion, Notice
@@ -85,6 +84,11 @@ def change_role(context: ExecutionContext, statement: ast.RoleChange) -> Complet
             return change.comment(statement)
 
 
+def revoke_granted_by(context: ExecutionContext, grantors: set[int]) -> None:
+    """For DROP OWNED: remove the memberships that these roles have granted."""
+    _RoleChange(context).memberships.remove_granted_by(grantors)
+
+
 class _RoleChange:
     """The execution of one statement.
 
@@ -99,6 +103,7 @@ class _RoleChange:
         self.catalog = context.catalog()
         self.roles = dict(self.catalog.roles)
         self.me = current_role(self.catalog)
+        self.memberships = Memberships(self.roles, self.me, self._put)
 
     def create(self, statement: ast.CreateRole) -> Completion:
         name = statement.name
@@ -109,15 +114,18 @@ class _RoleChange:
             )
         role = self._with_options(Role(new_role_id(self._transaction), name.name), statement.options)
         self._put(role)
-        above = [self._named(each) for each in statement.member_of]
-        self._add(role, above, is_admin=False)
-        for member in statement.members:
-            self._add(self._named(member), [role], is_admin=False, by_creator=True)
-        for admin in statement.admins:
-            self._add(self._named(admin), [role], is_admin=True, by_creator=True)
+        memberships, grantor = self.memberships, SUPERUSER_ID if self.me.is_superuser else self.me.id
+        for above in map(self._named, statement.member_of):
+            memberships.grant(above, role, memberships.grantor(above, None), {})
         if not self.me.is_superuser:
-            self._add(self.roles[self.me.name], [role], is_admin=True, by_creator=True)
-        return Completion("CREATE ROLE", -1)
+            memberships.grant(role, self.me, SUPERUSER_ID, {"is_admin": True, "inherits": False, "may_set": False})
+            if own := settings_of(self._context).get("createrole_self_grant").lower():
+                memberships.grant(role, self.me, grantor, {"inherits": "inherit" in own, "may_set": "set" in own})
+        for member in statement.members:
+            memberships.grant(role, self._named(member), grantor, {})
+        for admin in statement.admins:
+            memberships.grant(role, self._named(admin), grantor, {"is_admin": True})
+        return Completion("CREATE ROLE", -1, notices=tuple(memberships.notices))
 
     def alter(self, statement: ast.AlterRole) -> Completion:
         role = self._named(statement.name)
@@ -184,12 +192,12 @@ class _RoleChange:
             if role.name in identity():
                 raise ObjectInUseError("current user cannot be dropped", position=name.position)
             dropped.append(role)
+        ids = {role.id for role in dropped}
         for role in dropped:
-            self._check_unused(role)
+            self._check_unused(role, ids)
             drop_role(self._transaction, role.name)
             drop_defaults(self._transaction, role=role.id)
             del self.roles[role.name]
-        ids = {role.id for role in dropped}
         for member in list(self.roles.values()):
             kept = tuple(each for each in member.member_of if each.role not in ids)
             if kept != member.member_of:
@@ -197,23 +205,17 @@ class _RoleChange:
         return Completion("DROP ROLE", -1, notices=tuple(notices))
 
     def grant(self, statement: ast.GrantRole) -> Completion:
-        above = [self._named(name) for name in statement.roles]
-        grantor = self.me if statement.revokes or statement.grantor is None else self._named(statement.grantor)
-        if grantor.id != self.me.id and not self.me.is_superuser:
-            raise InsufficientPrivilegeError("must be superuser to set grantor")
-        for name in statement.members:
-            if not statement.revokes:
-                self._add(self._named(name), above, is_admin=statement.admin_option)
-                continue
-            member, ids = self._named(name), {role.id for role in above}
-            self._check_grants(above)
-            kept = tuple(
-                Membership(each.role) if each.role in ids else each
-                for each in member.member_of
-                if each.role not in ids or statement.admin_option
-            )
-            self._put(replace(member, member_of=kept))
-        return Completion("REVOKE ROLE" if statement.revokes else "GRANT ROLE", -1)
+        memberships, options = self.memberships, dict(statement.options)
+        named = statement.grantor and self._named(statement.grantor)
+        members = list(map(self._named, statement.members))
+        for role in map(self._named, statement.roles):
+            grantor = memberships.grantor(role, named)
+            for member in members:
+                if statement.revokes:
+                    memberships.revoke(role, member, grantor, options, cascade=statement.cascade)
+                else:
+                    memberships.grant(role, member, grantor, options)
+        return Completion("REVOKE ROLE" if statement.revokes else "GRANT ROLE", -1, notices=tuple(memberships.notices))
 
     # --- helpers ------------------------------------------------------------------------------------------------------
 
@@ -255,30 +257,15 @@ class _RoleChange:
             raise InvalidParameterValueError(f"a SCRAM verifier must have 1 to {MAX_ITERATIONS} iterations")
         return str(verifier)
 
-    def _add(self, member: Role, above: Iterable[Role], *, is_admin: bool, by_creator: bool = False) -> None:
-        if not by_creator:
-            self._check_grants(above)
-        member_of = {each.role: each.is_admin for each in self.roles[member.name].member_of}
-        for role in above:
-            if DATABASE_OWNER in (role.id, member.id):
-                raise FeatureNotSupportedError('role "pg_database_owner" cannot have explicit members, or be one')
-            if member.id in reached(self.roles, role, by_set_role=True):
-                raise InvalidGrantError(f'role "{role.name}" is a member of role "{member.name}"')
-            member_of[role.id] = member_of.get(role.id, False) or is_admin
-        self._put(replace(self.roles[member.name], member_of=tuple(Membership(*each) for each in member_of.items())))
-
-    def _check_grants(self, roles: Iterable[Role]) -> None:
-        for role in roles:
-            self._check_administers(role, f'must have admin option on role "{role.name}"', needs_attribute=False)
-
-    def _check_administers(self, role: Role, message: str, *, needs_attribute: bool = True) -> None:
+    def _check_administers(self, role: Role, message: str) -> None:
         """Raises `InsufficientPrivilegeError` unless the current role may change this one."""
         if self.me.is_superuser:
             return
-        ids = reached(self.catalog.roles, self.me)
-        mine = [each for other in self.catalog.roles.values() if other.id in ids for each in other.member_of]
-        admins = {each.role for each in mine if each.is_admin}
-        if role.is_superuser or (needs_attribute and not self.me.creates_roles) or role.id not in admins:
+        if (
+            role.is_superuser
+            or not self.me.creates_roles
+            or role.id not in administered_by(self.catalog.roles, self.me)
+        ):
             raise InsufficientPrivilegeError(
                 message, hint="This needs the CREATEROLE attribute and the ADMIN option on the role."
             )
@@ -293,9 +280,16 @@ class _RoleChange:
         if role.id in {each.id for each in ALWAYS}:
             raise DependentObjectsError(f"cannot {what} role {role.name} because it is required by the database system")
 
-    def _check_unused(self, role: Role) -> None:
-        """Raises `DependentObjectsError` if the role has objects or privileges in any database."""
+    def _check_unused(self, role: Role, dropped: set[int]) -> None:
+        """Raises `DependentObjectsError` if the role has objects or privileges anywhere, or has granted a role."""
         uses = list(islice(uses_of_role(self.catalog, role, self._transaction), _MOST_SHOWN))
+        uses += [
+            f"privileges for membership of role {member.name} in role {above.name}"
+            for member in self.roles.values()
+            for each in member.member_of
+            if each.grantor == role.id and dropped.isdisjoint((member.id, each.role))
+            if (above := role_with(self.roles, each.role))
+        ]
         for database in self.catalog.databases.values():
             if database.id != self.catalog.database:
                 pause_if_due()

@@ -273,7 +273,7 @@ def _is_visible(context: CatalogContext, oid: int) -> bool | None:
 
 _DEFAULT_ACCESS: Final = {
     "c": ("", ""),
-    "r": ("arwdDxt", ""),
+    "r": ("arwdDxtm", ""),
     "s": ("rwU", ""),
     "d": ("CTc", "Tc"),
     "f": ("X", "X"),

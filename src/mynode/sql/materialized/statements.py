@@ -13,7 +13,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import create_table, current_table, put_table, read_catalog
 from mynode.relation.names import TEMPORARY, is_temporary
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.roles import MAINTAIN, OWNERSHIP
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
@@ -43,7 +43,7 @@ def plan_statement(text: str) -> plan.Compiled:
                 if (count := _create(statement, tables, context)) is not None:
                     completion = Completion(f"SELECT {count}", count)
             case syntax.Refresh(name):
-                refresh.refresh(statement, _own(name, tables, context), context)
+                refresh.refresh(statement, _own(name, tables, context, MAINTAIN), context)
             case syntax.Comment(name, comment):
                 put_table(context.transaction, replace(_own(name, tables, context), comment=comment))
             case syntax.Alter(name, if_exists, as_table):
@@ -68,14 +68,14 @@ def _exists(name: ast.TableName, tables: TableNames) -> bool:
     return tables.catalog.has_relation(tables.key(name, tables.catalog.has_relation))
 
 
-def _own(name: ast.TableName, tables: TableNames, context: ExecutionContext) -> Table:
-    """The materialized view with this name, if the current role may change it."""
+def _own(name: ast.TableName, tables: TableNames, context: ExecutionContext, privilege: str = OWNERSHIP) -> Table:
+    """The materialized view with this name, if the current role has this privilege on it."""
     table = tables.look_up(name)
     if not _exists(name, tables):
         raise UndefinedTableError(f'relation "{name}" does not exist', position=name.position)
     if table is None or table.query is None:
         raise WrongObjectTypeError(f'"{name.name}" is not a materialized view', position=name.position)
-    tables.need(OWNERSHIP, table)
+    tables.need(privilege, table)
     Needs(tuple(tables.needs.values())).check(tables.catalog)
     current_table(context.transaction, table.key)  # adds the record to the read set
     return table

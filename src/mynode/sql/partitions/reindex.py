@@ -19,7 +19,7 @@ from mynode.relation.catalog import current_table, put_table
 from mynode.relation.extensions import Additions
 from mynode.relation.index_build import create_index, drop_index, unfinished
 from mynode.relation.names import is_temporary
-from mynode.relation.roles import OWNERSHIP
+from mynode.relation.roles import MAINTAIN, OWNERSHIP
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import NO_ID, Index, Table
 from mynode.sql import plan
@@ -101,10 +101,10 @@ def _named_indexes(name: ast.TableName, tables: TableNames) -> list[tuple[Table,
         if (table := tables.primary_key(name)) is None:
             tables.find_stored(name)
             raise WrongObjectTypeError(f'"{name.name}" is not an index', position=name.position)
-        tables.need(OWNERSHIP, table)
+        tables.need(MAINTAIN, table)
         return []
     table, index = found
-    tables.need(OWNERSHIP, table)
+    tables.need(MAINTAIN, table)
     root = node_of(table, tables.catalog)
     names = {node.table.key: counterpart(index.name, root, node) for node in root.descendants()}
     return [(each, own) for each in with_partitions(table, tables) if (own := each.index(names[each.key] or ""))]
@@ -114,7 +114,7 @@ def _named_tables(statement: ast.Reindex, tables: TableNames) -> list[Table]:
     kind, name, catalog = statement.kind, statement.name, tables.catalog
     if kind == "table":
         table = tables.find_stored(name)
-        tables.need(OWNERSHIP, table)
+        tables.need(MAINTAIN, table)
         return with_partitions(table, tables)
     if kind != "schema" and name.name not in ("", catalog.here.name):
         raise FeatureNotSupportedError("can only reindex the currently open database")

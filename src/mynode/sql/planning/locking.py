@@ -27,7 +27,7 @@ from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedTableError
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, ROW_EXCLUSIVE, ROW_MODES, ROW_SHARE, TABLE_MODES
 from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.dependencies import relations_below
-from mynode.relation.roles import DELETE, INSERT, SELECT, TRUNCATE, UPDATE
+from mynode.relation.roles import DELETE, INSERT, MAINTAIN, SELECT, TRUNCATE, UPDATE
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames
@@ -203,7 +203,8 @@ def with_locks(node: plan.QueryNode, locks: Sequence[Call], query: ast.Query) ->
 def lock_tables(statement: ast.LockTable, tables: TableNames) -> plan.LockTables:
     """LOCK TABLE. A view stands for the tables that it uses."""
     modes = TABLE_MODES[statement.mode]
-    privilege = SELECT if modes == ACCESS_SHARE else INSERT * (modes == ROW_EXCLUSIVE) + UPDATE + DELETE + TRUNCATE
+    is_weak = modes in (ACCESS_SHARE, ROW_SHARE, ROW_EXCLUSIVE)
+    privilege = SELECT * (modes == ACCESS_SHARE) + INSERT * is_weak + UPDATE + DELETE + TRUNCATE + MAINTAIN
     found: list[Table] = []
     for name in statement.tables:
         view = tables.view(name)

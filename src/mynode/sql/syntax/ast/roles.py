@@ -68,14 +68,19 @@ class DropRole(Located):
 
 
 class GrantRole(Located):
-    """`GRANT roles TO members [WITH ADMIN OPTION]`, or `REVOKE [ADMIN OPTION FOR] roles FROM members`."""
+    """`GRANT roles TO members [WITH options]`, or `REVOKE [option OPTION FOR] roles FROM members`.
+
+    Attributes:
+        options: new values for `is_admin`, `inherits` and `may_set`. A REVOKE without any removes the membership.
+    """
 
     revokes: bool
     roles: tuple[Identifier, ...]
     members: tuple[Identifier, ...]
-    admin_option: bool
+    options: tuple[tuple[str, bool], ...]
     position: int
     grantor: Identifier | None = None
+    cascade: bool = False
 
 
 class GrantedObjects(Frozen):

@@ -22,6 +22,7 @@ _SWITCHES: Final = {
     "bypassrls": "bypasses_policies",
 }
 _WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication"})
+_OF_MEMBERSHIPS: Final = {"ADMIN": "is_admin", "INHERIT": "inherits", "SET": "may_set"}
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
 _ROUTINES: Final = ("function", "procedure", "routine")
@@ -73,7 +74,7 @@ def parse_alter_role(cursor: Cursor, position: int) -> ast.AlterRole | ast.Alter
     if is_group and name is not None and cursor.token.value in ("add", "drop"):
         revokes = cursor.advance().value == "drop"
         cursor.expect_word("USER")
-        return ast.GrantRole(revokes, (name,), _parse_roles(cursor), False, position)
+        return ast.GrantRole(revokes, (name,), _parse_roles(cursor), (), position)
     database = None
     if cursor.symbol == "IN" and cursor.following.value == "database":
         cursor.advance()
@@ -110,6 +111,9 @@ def _parse_options(
             if cursor.advance().value == "encrypted":
                 cursor.expect_word("PASSWORD")
             options["password"] = None if cursor.accept("NULL") else cursor.expect(STRING).value
+        elif word == "sysid":
+            cursor.advance()
+            cursor.expect(INTEGER)
         elif word == "valid":
             cursor.advance()
             cursor.expect_word("UNTIL")
@@ -187,21 +191,28 @@ def parse_default_privileges(cursor: Cursor, position: int) -> ast.DefaultPrivil
 def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedObjects]) -> ast.Grant | ast.GrantRole:
     first = cursor.token
     revokes = cursor.expect_word("GRANT", "REVOKE") == "REVOKE"
-    has_option = revokes and cursor.following.value == "option" and cursor.token.value in ("grant", "admin")
+    has_option = revokes and cursor.following.value == "option"
+    options: dict[str, bool] = {}
     if has_option:
-        cursor.advance()
+        if (word := cursor.expect_word("GRANT", *_OF_MEMBERSHIPS)) != "GRANT":
+            options[_OF_MEMBERSHIPS[word]] = False
         cursor.advance()
         cursor.expect("FOR")
     privileges = _parse_privileges(cursor)
     if not revokes and cursor.continues_with(_FOR_EVERYBODY if parse_objects is _parse_objects else _FUTURE_TYPES):
         raise WithoutEffect("GRANT" if parse_objects is _parse_objects else "ALTER DEFAULT PRIVILEGES")
-    objects = parse_objects(cursor) if cursor.accept("ON") else None
+    objects = parse_objects(cursor) if not options and cursor.accept("ON") else None
+    if objects is None and has_option and not options:
+        raise cursor.error("ON")
     cursor.expect("FROM" if revokes else "TO")
     roles = _parse_grantees(cursor)
     if not revokes and cursor.accept("WITH"):
         has_option = True
-        cursor.expect_word("ADMIN" if objects is None else "GRANT")
-        cursor.expect_word("OPTION")
+        if objects is None:
+            options = _parse_membership_options(cursor)
+        else:
+            cursor.expect_word("GRANT")
+            cursor.expect_word("OPTION")
     grantor = None
     if cursor.token.value == "granted":
         cursor.advance()
@@ -213,7 +224,16 @@ def _parse_grant(cursor: Cursor, parse_objects: Callable[[Cursor], ast.GrantedOb
     names = tuple(each.name for each in privileges if each.name is not None and not each.columns)
     if len(names) < len(privileges):
         raise cursor.error("ON")
-    return ast.GrantRole(revokes, names, roles, has_option, first.position, grantor)
+    return ast.GrantRole(revokes, names, roles, tuple(options.items()), first.position, grantor, cascade)
+
+
+def _parse_membership_options(cursor: Cursor) -> dict[str, bool]:
+    """`{ADMIN | INHERIT | SET} {OPTION | TRUE | FALSE}, ...`."""
+    options: dict[str, bool] = {}
+    while not options or cursor.accept(","):
+        option = _OF_MEMBERSHIPS[cursor.expect_word(*_OF_MEMBERSHIPS)]
+        options[option] = cursor.expect_word("OPTION", "TRUE", "FALSE") != "FALSE"
+    return options
 
 
 def _parse_grantees(cursor: Cursor) -> tuple[ast.Identifier, ...]:
