@@ -269,7 +269,9 @@ SLOT_BYTES: Final = 10 * 1024 * MIB
 MIN_SLOT_BYTES: Final = 8 * MIB
 """A slot that keeps less is not given up for the sake of a full disk."""
 SLOT_INTERVAL_S: Final = 1
-"""How often the leader checks the slots, and a reader's progress enters the log."""
+"""How often the leader checks the slots."""
+LOGGED_BYTES: Final = 2 * MIB
+"""Logical replication shows a larger transaction by its net effect; see `mvcc.statement_log`."""
 COLLECT_STEP_LEAVES: Final = 64
 """The leaves that the first step of collection reads or drops. If the steps are quick, they grow up to 16 times."""
 

@@ -287,7 +287,8 @@ class Machine:
             yield from self._write_parts(editor, version, parts)
         yield from self._write_in_steps(editor, version, command.writes)
         if self._journal.head.oldest and (command.writes or parts or staged):
-            self._journal.add(editor, version, self._time_ms, command.writes, staged)
+            members = len(command.requests) if isinstance(command, BatchCommand) else 1
+            self._journal.add(editor, version, self._time_ms, command.writes, staged, members)
         return None
 
     def _keep_part(self, editor: TreeEditor, entry: Entry) -> Outcome:

@@ -22,7 +22,8 @@ Invariants:
 
 - The state of one version and the writes of the commits after it give the state of any later version, for all keys
   below `keyspace.STATEMENTS`. They may differ in garbage, whose collection is not a commit.
-- Commits do not overlap in their positions. Each has at least `POSITIONS_PER_WRITE` positions for each write.
+- Commits do not overlap in their positions. Each has at least `POSITIONS_PER_TRANSACTION` of them for each of its
+  transactions, and `POSITIONS_PER_WRITE` for each write and for each entry of its statement log.
 """
 
 from __future__ import annotations
@@ -60,8 +61,7 @@ from mynode.mvcc.writeset import Write
 from mynode.storage.tree import Tree, TreeEditor
 
 POSITIONS_PER_WRITE: Final = 4
-_RECORD_BYTES: Final = 64
-"""About what a commit takes beside its writes."""
+POSITIONS_PER_TRANSACTION: Final = 64
 _JOURNAL_END: Final = keyspace.after_prefix(keyspace.JOURNAL)
 _FIRST: Final = bytes(4)
 
@@ -116,11 +116,17 @@ class Journal:
         editor.put(_key(version, self._parts), version, encoded)
 
     def add(
-        self, editor: TreeEditor, version: Version, time_ms: int, writes: Sequence[Write], staged: Overlay | None = None
+        self,
+        editor: TreeEditor,
+        version: Version,
+        time_ms: int,
+        writes: Sequence[Write],
+        staged: Overlay | None = None,
+        transactions: int = 1,
     ) -> None:
         """Keep a commit, with its last writes."""
         encoded, start = _encoded(writes), self.head.position
-        size = _RECORD_BYTES + self._part_bytes + len(encoded)
+        size = POSITIONS_PER_TRANSACTION * transactions + self._part_bytes + len(encoded)
         if staged is not None:
             size += POSITIONS_PER_WRITE * sum([count for _, _, count in staged.next_parts(editor.as_tree(), maxsize)])
         stored = Stored(start, start + size, time_ms, self._parts, staged.id if staged else 0, encoded)

@@ -84,10 +84,11 @@ def _has_notes(view: ReadView, table: bytes) -> bool:
 def origin_of(writes: WriteSet, key: bytes) -> bytes:
     """The origin of an existing row, as the transaction with these writes sees it."""
     own = writes.find(note_key(key)) if writes.has_notes else None
-    return key if own is None else _origin(key, own[0])
+    return key if own is None else noted_origin(key, own[0])
 
 
-def _origin(key: bytes, note: bytes | None) -> bytes:
+def noted_origin(key: bytes, note: bytes | None) -> bytes:
+    """The origin of the row at this key, given the value that was written to its note."""
     return NEW if note is None else note[NUMBER_BYTES:] or key
 
 
@@ -113,7 +114,7 @@ def moved_to(writes: WriteSet, tables: Sequence[bytes], origin: bytes) -> bytes 
         for notes, values in writes.chunks(low, after_prefix(low)) or ():
             pause_if_due()
             for key, note in zip(map(row_of_note, notes), values, strict=True):
-                if _origin(key, note) == origin and (row := writes.find(key)) and row[0] is not None:
+                if noted_origin(key, note) == origin and (row := writes.find(key)) and row[0] is not None:
                     return key
     return None
 
@@ -143,7 +144,7 @@ def key_at(view: ReadView, key: bytes, since: Version) -> bytes | None:
     while record is not None and record[1] is not None and (version := record[0]) > since:
         pause_if_due()
         note = _as_of(view, note_key(key), note, version)
-        origin = _origin(key, note[1]) if note is not None and note[0] == version else key
+        origin = noted_origin(key, note[1]) if note is not None and note[0] == version else key
         if origin == NEW:
             return None
         if origin != key:

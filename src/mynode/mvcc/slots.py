@@ -26,6 +26,7 @@ from msgspec import Meta
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Natural, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
+from mynode.base.sql_errors import PrerequisiteStateError, UndefinedObjectError
 from mynode.mvcc import keyspace
 from mynode.mvcc.view import ReadView
 from mynode.storage.tree import Tree, TreeReader
@@ -119,3 +120,27 @@ def find_slot(tree: TreeReader, name: str) -> Slot | None:
 def all_slots(tree: Tree) -> list[Slot]:
     """The slots, in the order of their names."""
     return [_decode_slot(value) for _, (_, value) in tree.scan(SLOTS, keyspace.after_prefix(SLOTS)) if value]
+
+
+def existing(name: str, slot: Slot | None) -> Slot:
+    """The slot. Raises `UndefinedObjectError` for None."""
+    if slot is None:
+        raise UndefinedObjectError(f'replication slot "{name}" does not exist')
+    return slot
+
+
+def check_valid(known: Slot, slot: Slot | None) -> Slot:
+    """The slot that now has the name of a known one.
+
+    Raises:
+        UndefinedObjectError: the known slot was dropped.
+        PrerequisiteStateError: it is lost.
+    """
+    slot = existing(known.name, slot if slot and slot.token == known.token else None)
+    if slot.lost:
+        raise PrerequisiteStateError(
+            f'can no longer access replication slot "{slot.name}"',
+            detail=f"This replication slot has been invalidated because {slot.lost}.",
+            hint="Drop the slot, create it again, and copy the tables anew.",
+        )
+    return slot

@@ -15,8 +15,9 @@ from mynode.base.pausing import pause_if_due, portions_of, sorted_with_pauses, w
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.mvcc import spill as spilling
 from mynode.mvcc.chunks import Part, WriteChunk, bytes_of, in_parts, is_ascending, merged
-from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table
+from mynode.mvcc.keyspace import COUNTERS, INDEXES, ROWS, STATEMENTS, TABLE_BYTES, after_prefix, crowded, is_of_table
 from mynode.mvcc.ordered_writes import Before, OrderedWrites, Snapshot
+from mynode.mvcc.statement_log import StatementLog
 
 Write: TypeAlias = tuple[bytes, bytes | None]
 """A key and its new value; None deletes."""
@@ -48,6 +49,7 @@ class WriteSet:
         values: the writes in memory, by key; None is a deletion. Read only; use `put` to change it.
         spill: the writes in the file, which `values` hides; None as long as there are none.
         has_notes: false if it certainly has no notes of rows; see `mvcc.row_versions`.
+        log: the order of the writes, from `begin_statement` on; None before.
         taken_id: the transaction's id, if it has taken one before its commit; otherwise 0. See `mvcc.row_versions`.
 
     Savepoints nest; number 0 is the oldest. Each remembers the earlier writes of the keys that were written after it:
@@ -60,7 +62,7 @@ class WriteSet:
 
     __slots__ = (
         "_full_bytes", "_order", "_size_bytes", "_spilled", "_undo", "_undo_bytes",
-        "files", "has_notes", "room_bytes", "spill", "taken_id", "values",
+        "files", "has_notes", "log", "room_bytes", "spill", "taken_id", "values",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -73,6 +75,7 @@ class WriteSet:
         self._spilled = 0, 0
         """How many writes have moved to the file, and how many bytes."""
         self.has_notes = False
+        self.log: StatementLog | None = None
         self._order: OrderedWrites | None = None  # set by the first scan, which most transactions never need
         self._undo: list[dict[bytes, Before]] = []
 
@@ -80,6 +83,17 @@ class WriteSet:
         """Spill to these files from now on, beyond `room_bytes` or `limits.SPILLED_WRITES_BYTES`."""
         self.files = files
         self.room_bytes = self._full_bytes = min(room_bytes, SPILLED_WRITES_BYTES)
+
+    def begin_statement(self) -> StatementLog:
+        """Call this before each statement that can write, while the cluster has a logical slot."""
+        if self.log is None:
+            self.log = StatementLog()
+            if self.tables():
+                self.log.cut()
+                for number in range(len(self._undo)):
+                    self.log.savepoint(number)
+        self.log.begin_statement()
+        return self.log
 
     @property
     def size_bytes(self) -> int:
@@ -161,10 +175,14 @@ class WriteSet:
             self._order.before_put((key,))
         self._size_bytes += size_bytes
         values[key] = value
+        if self.log is not None:
+            self.log.add(key, value)
 
     def put_all(self, keys: Sequence[bytes], values: Sequence[bytes | None]) -> None:
         """Like `put` for each of these keys of one table, but faster. If a key is repeated, so is its size."""
         size_bytes = encoded_bytes(keys, values)
+        if self.log is not None:  # A write that `put` notes again does no harm.
+            self.log.add_all(keys, values)
         is_large = len(self.values) > UNSTAGED_WRITES and len(keys) >= _FEWEST_APPENDED
         if is_large and self.spill is None and self.files is not None:
             self._spill(self.files)  # Batches can then be appended.
@@ -264,6 +282,8 @@ class WriteSet:
 
     def savepoint(self) -> int:
         """Set a savepoint inside the existing ones; returns its number, from 0."""
+        if self.log is not None:
+            self.log.savepoint(len(self._undo))
         self._undo.append({})
         return len(self._undo) - 1
 
@@ -303,6 +323,8 @@ class WriteSet:
     def rollback_to(self, savepoint: int) -> None:
         """Undo every write since the savepoint. The savepoint stays; those inside it are forgotten."""
         undone = self._undo[savepoint:]
+        if self.log is not None:
+            self.log.rollback_to(savepoint)
         if self._order is not None and not self._order.before_rollback(undone):
             self._abandon_order()
         if undone and len(undone[0]) == len(self.values) and not any(undone[0].values()):
@@ -414,11 +436,19 @@ class WriteSet:
     def in_order(self) -> tuple[Write, ...]:
         """All writes in key order, as a command carries them. There must be none in the file."""
         invariant(self.spill is None, "a transaction with a file is staged")
-        return tuple(sorted(self.values.items()))
+        return tuple(sorted(self.values.items() if self.log is None else self.with_log().items()))
 
     def without_tables(self) -> tuple[Write, ...]:
         """The writes that are not rows or index entries, in key order."""
-        return tuple(chain(self.in_range(b"", ROWS), self.in_range(COUNTERS, None)))
+        return tuple(chain(self.in_range(b"", ROWS), sorted([*self.in_range(COUNTERS, None), *self._log_write()])))
+
+    def with_log(self) -> dict[bytes, bytes | None]:
+        """The writes in memory, and the `log` as one of them."""
+        return dict(chain(self.values.items(), self._log_write())) if self.log else dict(self.values)
+
+    def _log_write(self) -> list[Write]:
+        encoded = self.log.encoded(self.values, self.taken_id) if self.log is not None and len(self) else None
+        return [] if encoded is None else [(STATEMENTS, encoded)]
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if the sizes are wrong."""

@@ -272,7 +272,8 @@ class Node:
         self._engine.numbers.source = self._counters = LeaderCounters(
             self.raft, sequences=self._sequences_inbox, requests=self._requests_inbox
         )
-        allowance = Allowance(TemporaryFiles(files.disk, space.check_temporary), self._shares.work, work_bytes)
+        self._temporary_files = TemporaryFiles(files.disk, space.check_temporary)
+        allowance = Allowance(self._temporary_files, self._shares.work, work_bytes)
         host = NodeHost(node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox)
         self.registry = SessionRegistry(self.measures, node_id, allowance, host)
 
@@ -301,9 +302,17 @@ class Node:
         self._new_cleaner = partial(
             Cleaner, access=self._access, client=self._client, pacer=pacer, space=self.space, now_ms=self.clock.now_ms
         )
-        self.slots = SlotClient(self._access, self._client, self.clock.now_ms, self._surroundings.random)
-        self._slot_limits = SlotLimits(self.slots, self.space)
-        self._cluster = ClusterServices(self._client, pacer, self._new_cleaner)
+        self.slots = SlotClient(
+            self._access,
+            self._client,
+            space=self.space,
+            files=self._temporary_files,
+            cluster_id=self._identity.cluster_id,
+            now_ms=self.clock.now_ms,
+            random=self._surroundings.random,
+        )
+        self._slot_limits = SlotLimits(self.slots)
+        self._cluster = ClusterServices(self._client, self.slots, pacer, self._new_cleaner)
         engine = self._engine
         self.front = Entrance(
             self.node_id,
@@ -311,6 +320,7 @@ class Node:
             access=self._access,
             client=self._client,
             raft=self.raft,
+            slots=self.slots,
             session_count=self._session_count,
             roles_in=lambda view: engine.catalog(view).roles,
         )
@@ -480,7 +490,7 @@ class Node:
         catalog_of = self._engine.committed_catalog
         return (
             Collector(self._new_cleaner(), access=access, client=self._client, raft=raft, space=self.space),
-            SlotWatcher(self.slots, self._slot_limits, raft),
+            SlotWatcher(self.slots, raft),
             Analyzer(front=self.front, newest=self.newest_view, catalog_of=catalog_of, raft=raft, random=random),
             Subscriber(
                 front=self.front,

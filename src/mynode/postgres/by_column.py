@@ -19,13 +19,13 @@ from uuid import UUID
 from msgspec import json
 
 from mynode.postgres.copy_data import TextFormat
-from mynode.postgres.formats import Encode, Padded, text_of, text_of_real
 from mynode.postgres.replies import pack_head, pack_length
 from mynode.session.api import Row
 from mynode.values.arrays import may_need_quotes
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import format_offset
 from mynode.values.documents import Json, Jsonb
+from mynode.values.output import Encode, Padded, text_of, text_of_real
 from mynode.values.styles import styles
 from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS, format_floats
 from mynode.values.time_zones import session_zone

@@ -11,9 +11,10 @@ from struct import Struct
 from typing import Final
 
 from mynode.postgres import replies
-from mynode.postgres.formats import Encode, lacks_types, shape
+from mynode.postgres.formats import lacks_types, shape
 from mynode.postgres.rows import data_rows
 from mynode.session.api import ColumnInfo, Row, Value
+from mynode.values.output import Encode
 
 _INT32: Final = Struct("!i").unpack_from
 

@@ -64,6 +64,7 @@ from mynode.session.api import Completion, ErrorInfo, StatementRequest, Transact
 from mynode.session.settings import SPELLINGS
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.tokens import locate_statements
+lazy from mynode.postgres.replication import Replication
 
 log = structlog.get_logger(__name__)
 
@@ -84,10 +85,16 @@ class PostgresConnection:
     """
 
     def __init__(
-        self, exchange: Exchange, session: PostgresSession, scripts: Scripts, switchboard: Switchboard | None = None
+        self,
+        exchange: Exchange,
+        session: PostgresSession,
+        scripts: Scripts,
+        switchboard: Switchboard | None = None,
+        replication: Replication | None = None,
     ) -> None:
         self._exchange = exchange
         self._switchboard = switchboard
+        self._replication = replication
         self._session = session
         self._scripts = scripts
         self._names = session.client.names = Names(exchange.share.add)
@@ -115,7 +122,7 @@ class PostgresConnection:
         """
         self._ready()
         while True:
-            if self._is_ready:
+            if self._is_ready and self._replication is None:
                 await self._serve_rounds()
             is_new_work, self._is_ready = self._is_ready or self._exchange.is_drained, False
             if not self._can_overtake(self._exchange.peek()):
@@ -366,6 +373,9 @@ class PostgresConnection:
     async def _query(self, sql: str) -> None:
         await self._close("", is_portal=True)
         self._statements.pop("", None)
+        if self._replication is not None and await self._replication.run(sql):
+            self._ready()
+            return
         statements = await in_turns(len(sql), partial(self._scripts.checked, sql))
         if not statements:
             self._exchange.replies += replies.EMPTY_QUERY

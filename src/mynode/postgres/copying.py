@@ -26,7 +26,7 @@ from mynode.postgres import replies
 from mynode.postgres.client_stream import RECEIVE_BYTES
 from mynode.postgres.copy_data import CopyWriter, Fields, TextReader, reader_for
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, bound_types, decoder, shape
+from mynode.postgres.formats import bound_types, decoder, shape
 from mynode.postgres.long_values import encoded, send_long
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.requests import CopyData, CopyDone, CopyFail, Flush, Sync, SynchronizationLostError
@@ -37,6 +37,7 @@ from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.sql.syntax.parser import parse
+from mynode.values.output import Encode
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.types import Category, Value
 lazy from mynode.postgres import by_column, copy_rejects, stored_rows

@@ -106,6 +106,11 @@ class Exchange:
             self.scope.cancel()
         self.wake()
 
+    def check_running(self) -> None:
+        """Raises `ShuttingDownError` after `stop`."""
+        if self._is_stopping:
+            raise ShuttingDownError.of_node()
+
     async def next_request(self) -> Request | None:
         """The next request; None if the client has left. Raises `SynchronizationLostError`, `ShuttingDownError`."""
         while not self._has_next():
@@ -146,8 +151,7 @@ class Exchange:
 
     async def receive(self) -> bytes | bytearray | None:
         """The next bytes; empty if the client has left, None if there are replies. Raises `ShuttingDownError`."""
-        if self._is_stopping:
-            raise ShuttingDownError.of_node()
+        self.check_running()
         self._is_idle = True
         unasked = self.unasked
         data = await (self._stream.receive_some(RECEIVE_BYTES) if unasked is None else self._receive_or_wake(unasked))
@@ -189,6 +193,10 @@ class Exchange:
         if self.replies:
             data, self.replies = self.replies, bytearray()
             await self._stream.send_all(data)
+
+    async def send(self, data: bytes | bytearray) -> None:
+        """Send this at once. While there are no `replies`, another task may wait in `next_request` meanwhile."""
+        await self._stream.send_all(data)
 
     async def flush_if_large(self) -> None:
         """Send the replies if there are many."""

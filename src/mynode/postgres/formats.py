@@ -6,7 +6,7 @@ import re
 import uuid
 from collections.abc import Callable, Sequence
 from functools import lru_cache, partial
-from typing import Any, Final, NoReturn, TypeAlias
+from typing import Any, Final, NoReturn
 
 import msgspec
 
@@ -24,11 +24,12 @@ from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames, origins_of
 from mynode.values.bit_strings import bits_of
 from mynode.values.inet import Inet
+from mynode.values.output import Encode, text_encoder, text_of
 from mynode.values.range_forms import format_range
 from mynode.values.reals import shortest
 from mynode.values.records import Record
 from mynode.values.row_addresses import decode_address, encode_address
-from mynode.values.text import SURE_CHARS, format_real, format_text, formatter, parse_text, text_parser
+from mynode.values.text import SURE_CHARS, format_text, parse_text, text_parser
 from mynode.values.types import (
     BIT,
     BOOLEAN,
@@ -79,7 +80,6 @@ from mynode.values.types import (
 )
 lazy from mynode.values.extended import api as extended_types
 
-Encode: TypeAlias = Callable[[Any], bytes]
 UNKNOWN_OID: Final = UNKNOWN.oid
 _LOOSE: Final = {
     **dict.fromkeys((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS))),
@@ -267,39 +267,9 @@ def _record_text(type_: SqlType, data: bytes) -> str:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
-def text_of(value: Value) -> bytes:
-    """The text format. It is the same as a cast to TEXT, except that a BOOLEAN is one letter."""
-    if type(value) is str:
-        return value.encode()
-    if type(value) is int:
-        return b"%d" % value
-    if type(value) is bool:
-        return b"t" if value else b"f"
-    return format_text(value).encode()
-
-
-def text_of_real(value: float) -> bytes:
-    """The text format of a REAL."""
-    return format_real(value).encode()
-
-
-class Padded(Frozen):
-    """The encoder for CHAR(n)."""
-
-    width: int
-
-    def __call__(self, value: str) -> bytes:
-        """The text format."""
-        return value.ljust(self.width).encode()
-
-
-def _text_encoder(type_: SqlType) -> Encode:
-    if type_.base is BPCHAR and type_.modifiers:
-        return Padded(type_.modifiers[0])
-    if type_.base is REAL:
-        return text_of_real
-    write = formatter(type_)
-    return text_of if write is format_text else lambda value: write(value).encode()
+def binary_encoder(type_: SqlType) -> Encode:
+    """Writes the values of this type, other than NULL, in the binary format."""
+    return text_encoder(type_) if type_ is TEXT or type_.base is BPCHAR else _encoder(type_)
 
 
 def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes, Sequence[Encode]]:
@@ -322,8 +292,7 @@ def _shape(
     for column, origin, each in zip(columns, origins, spread(formats, len(columns), "result"), strict=True):
         type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, bool(each), *origin))
-        is_text = not each or type_ is TEXT or type_.base is BPCHAR
-        encoders.append(_text_encoder(type_) if is_text else _encoder(type_))
+        encoders.append(binary_encoder(type_) if each else text_encoder(type_))
     return replies.columns(described), encoders
 
 

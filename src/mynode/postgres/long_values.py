@@ -12,10 +12,10 @@ import trio
 from mynode.base.limits import PORTION
 from mynode.base.pausing import with_pauses
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, text_of
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import Row, Value
 from mynode.values.documents import Json, Jsonb
+from mynode.values.output import Encode, text_of
 from mynode.values.portions import portions
 
 _PIECE: Final = 4 * PORTION

@@ -43,7 +43,7 @@ from mynode.base.errors import (
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Encode, lacks_types, shape, with_types
+from mynode.postgres.formats import lacks_types, shape, with_types
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
@@ -59,6 +59,7 @@ from mynode.session.api import (
 )
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
+from mynode.values.output import Encode
 from mynode.values.sizes import has_long_value
 
 AHEAD_AT_MOST: Final = 256

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Sequence
 from typing import Final
 
-from mynode.postgres.formats import Encode
 from mynode.postgres.replies import pack_head, pack_length
 from mynode.relation.records import StoredRows
 from mynode.session.api import Row
+from mynode.values.output import Encode
 lazy from mynode.postgres import by_column, stored_rows
 
 _FEW_ROWS: Final = 8

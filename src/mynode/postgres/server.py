@@ -43,6 +43,7 @@ from mynode.relation.database_names import FIRST_NAME
 from mynode.session.api import ErrorInfo
 from mynode.session.settings import IN_HOT_STANDBY
 from mynode.sql.syntax.keywords import string_literal
+lazy from mynode.postgres.replication import Replication, check_login
 
 log = structlog.get_logger(__name__)
 
@@ -158,6 +159,8 @@ class PostgresServer:
             user = await log_in(stream, reader, self._logins, _user(start.parameters))
         if start is None or user is None:
             return
+        if _replicates(start.parameters):
+            await check_login(self._sessions, user)
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
         session = PostgresSession(self._sessions, user, self._random, stream.caller.host)
@@ -165,20 +168,27 @@ class PostgresServer:
         try:
             with trio.fail_after(OPENING_TIMEOUT_S):
                 await self._begin(stream, session, start)
-            await self._converse(stream, reader, session)
+            await self._converse(stream, reader, session, user if _replicates(start.parameters) else None)
         finally:
             del self._running[session]
             session.close()
 
-    async def _converse(self, stream: ClientStream, reader: RequestReader, session: PostgresSession) -> None:
-        """Answer a client's requests. If the node ends the connection, the last message says why."""
+    async def _converse(
+        self, stream: ClientStream, reader: RequestReader, session: PostgresSession, consumer: str | None
+    ) -> None:
+        """Answer a client's requests. If the node ends the connection, the last message says why.
+
+        Args:
+            consumer: the user, if this is a replication connection.
+        """
         why = exchange = None
         try:
             with self._kept.share() as share:
                 exchange = Exchange(stream, reader, share)
                 self._exchanges.add(exchange)
+                replication = None if consumer is None else Replication(exchange, session, self._sessions, consumer)
                 with exchange.scope:
-                    await PostgresConnection(exchange, session, self._scripts, self._switchboard).serve()
+                    await PostgresConnection(exchange, session, self._scripts, self._switchboard, replication).serve()
                 if exchange.scope.cancelled_caught:
                     why = _TERMINATED
         except trio.Cancelled:
@@ -274,9 +284,17 @@ def _database(parameters: Mapping[str, str]) -> str:
 
     The default is the database with the user's name, as in PostgreSQL.
     """
-    if parameters.get("replication", "false") not in ("false", "off", "no", "0"):
-        raise FeatureNotSupportedError("PostgreSQL's replication protocol is not supported")
     return parameters.get("database") or parameters["user"]
+
+
+def _replicates(parameters: Mapping[str, str]) -> bool:
+    """Whether the client asks for logical replication. Raises `FeatureNotSupportedError` for physical replication."""
+    if (kind := parameters.get("replication", "false").lower()) not in ("database", "false", "off", "no", "0"):
+        raise FeatureNotSupportedError(
+            "physical replication is not supported",
+            hint="Use replication=database for logical replication, a replica for reads, or `mynode backup`.",
+        )
+    return kind == "database"
 
 
 def _settings(parameters: Mapping[str, str]) -> list[tuple[str, str]]:

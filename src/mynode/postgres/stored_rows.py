@@ -19,11 +19,11 @@ import numpy as np
 
 from mynode.postgres.byte_columns import Column, copy, joined, put
 from mynode.postgres.copy_data import TextFormat
-from mynode.postgres.formats import Encode
 from mynode.postgres.stored_values import encoded
 from mynode.relation.records import StoredRows
 from mynode.sql.execution.vectors.columns import Array
 from mynode.sql.execution.vectors.decoding import Buffer, offsets_of
+from mynode.values.output import Encode
 
 _DATA_ROW: Final = np.dtype([("kind", "S1"), ("length", ">i4"), ("count", ">u2")])
 _COPY_DATA: Final = np.dtype([("kind", "S1"), ("length", ">i4")])

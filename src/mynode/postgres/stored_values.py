@@ -16,13 +16,13 @@ import numpy as np
 from mynode.postgres import binary
 from mynode.postgres.by_column import column_texts
 from mynode.postgres.byte_columns import Column, joined, put, windows
-from mynode.postgres.formats import Encode, text_of
 from mynode.relation.records import array_of, decode_record
 from mynode.sql.execution.vectors.columns import EPOCH_DAY, LIMIT, Array
 from mynode.sql.execution.vectors.decoding import INTEGER_TAGS, NIL, Buffer, integers_at, numerics_at
 from mynode.sql.execution.vectors.times import are_safe, on_the_clock
 from mynode.values import packing
 from mynode.values.datetimes import format_offset, microseconds_of
+from mynode.values.output import Encode, text_of
 from mynode.values.time_zones import session_zone
 
 _STRING, _BYTES, _INTEGER, _FLOAT, _BOOLEAN, _EXTENSION, _OTHER = range(256, 263)

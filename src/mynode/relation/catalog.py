@@ -52,6 +52,7 @@ from mynode.relation.keys import (
     changed_key,
     index_prefix,
     index_prefix_of_table,
+    publications_key,
     record_kind,
     routine_record_key,
     routines_range,
@@ -73,6 +74,7 @@ from mynode.relation.names import (
     relation_key,
     schema_of,
 )
+from mynode.relation.publications import Publication, decode_publications, encode_publications
 from mynode.relation.roles import (
     ALWAYS,
     OF_KINDS,
@@ -141,6 +143,7 @@ class Catalog:
     defaults: Defaults = field(default_factory=dict)
     routines: Mapping[int, Routine] = field(default_factory=dict)
     additions: Additions = NO_ADDITIONS
+    publications: tuple[Publication, ...] = ()
     has_row_security: bool = False
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
@@ -226,7 +229,8 @@ class Catalog:
         known = {name: _database(source, number, name) for name, number in ids.items() if not is_alias(name, number)}
         schemas, routines = records(*schemas_range(database)), records(*routines_range(database))
         stored_roles, additions = records(ROLES, ROLES_END), _record(source, additions_key(database))
-        beside = ids, known, schemas, routines, stored_roles, additions
+        publications = _record(source, publications_key(database))
+        beside = ids, known, schemas, routines, stored_roles, additions, publications
         is_same = like is not None and (generation == like.generation or beside == like.beside_relations)
         return cls(
             version,
@@ -240,6 +244,7 @@ class Catalog:
             defaults=decode_defaults(records(DEFAULTS, DEFAULTS_END)),
             routines=memory.decoded(routines, _decode_routine).get(Routine, _NONE),
             additions=_with_locale(decode_additions(additions), known.values(), database),
+            publications=decode_publications(publications),
             has_row_security="row security" in memory.by_term(tables, _features),
             internal_tables=relations.get(INTERNAL, _NONE),
             database_aliases=frozenset(ids.keys() - known.keys()),
@@ -828,6 +833,14 @@ def _with_locale(additions: Additions, databases: Iterable[Database], own: Datab
 def put_additions(transaction: Transaction, additions: Additions) -> None:
     """Write the database's extensions and text search objects."""
     key, record = additions_key(transaction.database), encode_additions(additions)
+    if transaction.get(key) != record:
+        transaction.writes.put(key, record)
+        mark_changed(transaction)
+
+
+def put_publications(transaction: Transaction, publications: Iterable[Publication]) -> None:
+    """Write the database's publications."""
+    key, record = publications_key(transaction.database), encode_publications(publications)
     if transaction.get(key) != record:
         transaction.writes.put(key, record)
         mark_changed(transaction)

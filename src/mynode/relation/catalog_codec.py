@@ -78,6 +78,7 @@ from mynode.relation.schema import (
     Partitioning,
     Policy,
     PrimaryKey,
+    Published,
     ReferentialAction,
     Schema,
     Sequence,
@@ -155,6 +156,9 @@ def encode_table(table: Table) -> bytes:
                 "row_security": table.has_row_security,
                 "forces_row_security": table.forces_row_security,
                 "first_id": table.first_id,
+                "replica_identity": table.replica_identity != "d" and table.replica_identity,
+                "identity_index": table.identity_index,
+                "published": list(map(astuple, table.published)),
                 "policies": [_encode_policy(policy) for policy in table.policies],
                 **_access(table),
             },
@@ -276,6 +280,9 @@ def _decode_table(fields: _Fields) -> Table:
         partition=Partition(*fields["partition"]) if "partition" in fields else None,
         query=_decode_view(fields["materialized"]) if "materialized" in fields else None,
         first_id=fields.get("first_id", NO_ID),
+        replica_identity=fields.get("replica_identity", "d"),
+        identity_index=fields.get("identity_index", 0),
+        published=_decode_published(fields),
         is_populated="unpopulated" not in fields,
         has_row_security="row_security" in fields,
         forces_row_security="forces_row_security" in fields,
@@ -284,12 +291,17 @@ def _decode_table(fields: _Fields) -> Table:
     )
 
 
+def _decode_published(fields: _Fields) -> tuple[Published, ...]:
+    return tuple(Published(*each) for each in fields.get("published", ()))
+
+
 def encode_schema(schema: Schema | None) -> bytes:
     """The record of a schema. None means that `public` was dropped."""
     fields: _Fields = {"format": _FORMAT}
     if schema is not None:
         access = _access(schema, _usual_grants(schema.name))
         named = {"id": schema.id, "name": schema.name, "comment": schema.comment, **access}
+        named["published"] = list(map(astuple, schema.published))
         fields |= _without_defaults({**named, "types": list(map(_encode_user_type, schema.types))}, required=("id",))
     encoded: bytes = msgpack.packb(fields)
     return encoded
@@ -302,7 +314,7 @@ def decode_schema(record: bytes) -> Schema | None:
         return None
     name, types = fields["name"], tuple(map(_decode_user_type, fields.get("types", ())))
     access = _decode_access(fields, _usual_grants(name))
-    return Schema(fields["id"], name, fields.get("comment"), types=types, **access)
+    return Schema(fields["id"], name, fields.get("comment"), types=types, published=_decode_published(fields), **access)
 
 
 def _encode_user_type(type_: UserType) -> _Fields:

@@ -91,7 +91,7 @@ def _records(view: ReadView, database: DatabaseId) -> Iterator[tuple[bytes, byte
 
 def _is_copied(kind: RecordKind, name: bytes, record: bytes) -> bool:
     match kind:
-        case RecordKind.ADDITIONS:
+        case RecordKind.ADDITIONS | RecordKind.PUBLICATIONS:
             return True
         case RecordKind.SCHEMA:  # The record without a name has the options of the database itself.
             return bool(name) and not is_temporary(name.decode())

@@ -15,6 +15,7 @@ import msgpack
 from mynode.base.ids import Version
 from mynode.base.sql_errors import DuplicateDatabaseError, InvalidCatalogNameError
 from mynode.mvcc.cluster_version import require_newest
+from mynode.mvcc.history import historic_view
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -29,6 +30,7 @@ from mynode.relation.catalog import (
     put_additions,
     put_database,
     put_object,
+    put_publications,
     put_role,
     relation_keys,
     roles,
@@ -68,6 +70,16 @@ def was_dropped(view: ReadView, database: DatabaseId, since: Version) -> bool:
     return all(view.newest_exceeds(key, key + b"\0", since) for key in keys)
 
 
+def outlasts(view: ReadView, database: DatabaseId, since: Version) -> bool:
+    """Like `not was_dropped`, but a new name does not count as a drop. The view must have the history since then."""
+    while was_dropped(view, database, since):
+        keys = [database_key(name) for name, number in database_ids(view).items() if number == database]
+        if not keys:
+            return False
+        view = historic_view(view, view.newest_in(keys[0], keys[0] + b"\0") - 1)  # A new one takes only a free id.
+    return True
+
+
 def create_database(transaction: Transaction, draft: Database) -> DatabaseId:
     """Create an empty database like the draft, and return its id. Raises `DuplicateDatabaseError`."""
     taken = set(database_ids(transaction).values())
@@ -102,7 +114,7 @@ def is_empty(catalog: Catalog) -> bool:
     objects = (catalog.tables, catalog.views, catalog.sequences, catalog.routines, catalog.internal_tables)
     return (
         lasting == {PUBLIC: FIRST_SCHEMA}
-        and not (catalog.additions.all() or catalog.here.default_grants)
+        and not (catalog.additions.all() or catalog.publications or catalog.here.default_grants)
         and all(is_temporary(each.schema) for kind in objects for each in kind.values())
     )
 
@@ -145,6 +157,7 @@ def drop_database(transaction: Transaction, name: str) -> None:
             for key, _ in transaction.scan(*records):
                 transaction.delete(key)
         put_additions(transaction, NO_ADDITIONS)
+        put_publications(transaction, ())
         for sequence in Catalog.load(transaction).sequences.values():
             drop_sequence(transaction, sequence)
         for relation in relation_keys(transaction):

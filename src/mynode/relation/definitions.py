@@ -24,7 +24,19 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import KEPT_RELATIONS, MIB
 from mynode.base.text_cache import text_cache
 from mynode.relation.routines import Parameter, Routine, Trigger
-from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Sequence, Table, UserType, View
+from mynode.relation.schema import (
+    Check,
+    Column,
+    Index,
+    Partitioning,
+    Policy,
+    Published,
+    Schema,
+    Sequence,
+    Table,
+    UserType,
+    View,
+)
 
 OWN: Final = 0
 """In place of an oid: the table that has the definition. It has no oid yet while it is created."""
@@ -104,7 +116,7 @@ class Definition(Frozen):
     """
 
     owner: Table | View | UserType | Routine
-    part: Column | Check | Index | Partitioning | Policy | Trigger | Parameter | None
+    part: Column | Check | Index | Partitioning | Policy | Published | Trigger | Parameter | None
     text: str
 
     @property
@@ -134,6 +146,7 @@ def definitions_in(record: Record) -> Iterator[Definition]:
         if record.partitioning is not None:
             yield from (Definition(record, record.partitioning, text) for text in record.partitioning.keys)
         yield from (Definition(record, policy, query.query) for policy, query in record.held_queries())
+        yield from (Definition(record, each, each.condition) for each in record.published if each.condition)
     elif isinstance(record, Routine):
         yield from (Definition(record, each, each.default) for each in record.parameters if each.default)
         yield from (Definition(record, None, text) for text in (record.definition,) if text)
@@ -154,7 +167,7 @@ def with_definitions[Changed: Record](record: Changed, change: Change) -> Change
     """The record with changed definitions, including those in its copies of domains."""
 
     def text(
-        owner: Table | View | UserType | Routine, part: Column | Index | Parameter | None, old: str | None
+        owner: Table | View | UserType | Routine, part: Column | Index | Parameter | Published | None, old: str | None
     ) -> str | None:
         return old and change(Definition(owner, part, old))
 
@@ -194,6 +207,7 @@ def with_definitions[Changed: Record](record: Changed, change: Change) -> Change
 
     def table(old: Table) -> Table:
         by = old.partitioning
+        filters = [(each, text(old, each, each.condition)) for each in old.published]
         return replace(
             old,
             columns=tuple(column(old, each) for each in old.columns),
@@ -203,6 +217,7 @@ def with_definitions[Changed: Record](record: Changed, change: Change) -> Change
             partitioning=by and replace(by, keys=tuple(change(Definition(old, by, key)) or key for key in by.keys)),
             query=query(old, None, old.query) or old.query,
             policies=tuple(filter(None, (policy(old, each) for each in old.policies))),
+            published=tuple(replace(each, condition=new) for each, new in filters if new or not each.condition),
         )
 
     def view(old: View) -> View:

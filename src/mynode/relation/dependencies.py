@@ -42,6 +42,7 @@ from mynode.relation.schema import (
     Index,
     Partitioning,
     Policy,
+    Published,
     Schema,
     Sequence,
     Table,
@@ -67,7 +68,7 @@ class Dependent(Frozen):
 
     record: Record
     owner: Table | View | UserType | Routine
-    part: Column | Default | ViewColumn | Check | Index | Policy | Trigger | None = None
+    part: Column | Default | ViewColumn | Check | Index | Policy | Published | Trigger | None = None
 
     @property
     def identity(self) -> Hashable:
@@ -179,7 +180,7 @@ def _needs_of(record: Record) -> Iterator[Loss]:
         for use in uses_in(definition.text):
             if use.oid != OWN:
                 yield Loss(dependent, use)
-            elif isinstance(definition.part, Trigger):
+            elif isinstance(definition.part, (Trigger, Published)):
                 yield Loss(dependent, Use(record.oid, use.member))
     if isinstance(record, (Table, View)):
         is_table = isinstance(record, Table) and record.query is None
@@ -189,6 +190,8 @@ def _needs_of(record: Record) -> Iterator[Loss]:
             is_part = is_table and isinstance(column, Column) and column.slot not in in_key
             for need in _needs_of_type(column.type, column.domain):
                 yield Loss(Dependent(record, record, column if is_part else None), need)
+        for each in record.published if isinstance(record, Table) else ():
+            yield from (Loss(Dependent(record, record, each), Use(record.oid, slot)) for slot in each.columns or ())
         for trigger in record.triggers:
             needs = Use(FIRST_OID + trigger.function), *(Use(record.oid, slot) for slot in trigger.columns)
             yield from (Loss(Dependent(record, record, trigger), need) for need in needs)
@@ -316,7 +319,14 @@ def drop_dependents(transaction: Transaction, losses: Collection[Loss], catalog:
 
 
 def _without(record: Record, dropped: Collection[Hashable]) -> Record:
-    """The record without those of its triggers or types that are dropped."""
+    """The record without those of its triggers, types or places in publications that are dropped."""
+    if isinstance(record, Table) and record.published:
+        own = id(record)
+        return replace(
+            record,
+            triggers=tuple(each for each in record.triggers if (own, id(each)) not in dropped),
+            published=tuple(each for each in record.published if (own, id(each)) not in dropped),
+        )
     if isinstance(record, Schema):
         return replace(record, types=tuple(each for each in record.types if (id(each), id(None)) not in dropped))
     if isinstance(record, (Table, View)):

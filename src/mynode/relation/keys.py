@@ -12,6 +12,7 @@
 | 01 "e"                                     | the database's `extensions.Additions`       |
 | 01 "f" id (4 bytes)                        | a function's record, `routines`             |
 | 01 "n"                                     | the next table or index id, msgpack integer |
+| 01 "o"                                     | the database's `publications`               |
 | 01 "p"                                     | empty; written by all changes of roles and  |
 |                                            | of privileges on schemas and databases      |
 | 01 "r" name in UTF-8                       | a role's record, `roles`                    |
@@ -23,6 +24,7 @@
 | 01 "d" database id (4) "c"                 | as 01 "c", for the tables of that database  |
 | 01 "d" database id (4) "e"                 | as 01 "e"                                   |
 | 01 "d" database id (4) "f" id              | as 01 "f" id                                |
+| 01 "d" database id (4) "o"                 | as 01 "o"                                   |
 | 01 "d" database id (4) "s" name            | as 01 "s" name                              |
 | 01 "d" database id (4) "t" key             | as 01 "t" key                               |
 | 02 table id (4 bytes) primary key          | the row, see `rows`                         |
@@ -92,6 +94,7 @@ class RecordKind(Enum):
     ADDITIONS = b"e"
     ROUTINE = b"f"
     DEFAULTS = b"g"
+    PUBLICATIONS = b"o"
     ACCESS = b"p"
     ROLE = b"r"
     SCHEMA = b"s"
@@ -172,6 +175,11 @@ def schema_record_key(name: str, database: DatabaseId) -> bytes:
 def additions_key(database: DatabaseId) -> bytes:
     """The key of the record with a database's extensions and text search objects."""
     return _names(database) + b"e"
+
+
+def publications_key(database: DatabaseId) -> bytes:
+    """The key of the record with a database's publications."""
+    return _names(database) + b"o"
 
 
 def routines_range(database: DatabaseId) -> tuple[bytes, bytes]:

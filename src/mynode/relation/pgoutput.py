@@ -1,4 +1,4 @@
-"""The messages of `pgoutput` in version 1 of its protocol, with values as text.
+"""The messages of `pgoutput` in version 1 of its protocol.
 
 | first byte | message    | then                                                                        |
 |------------|------------|-----------------------------------------------------------------------------|
@@ -10,20 +10,26 @@
 | U          | `Update`   | oid (4), perhaps "K" or "O" and the old row, "N" row                        |
 | D          | `Delete`   | oid (4), "K" or "O" and the old row                                         |
 | T          | `Truncate` | count (4), 1 for CASCADE plus 2 for RESTART IDENTITY (1), the oids (4 each) |
+| Y          | `type_name`| oid (4), schema, name                                                       |
 
-A row is a count (2), and for each column "n" for NULL, "u" for `UNCHANGED`, or "t", a length (4) and the text. Integers
-are big-endian, names end with a zero byte, and times are µs since 2000.
+A row is a count (2), and for each column "n" for NULL, "u" for `UNCHANGED`, or "t", a length (4) and the text. With
+"b" instead, the value is in binary, which `decode` does not read. Integers are big-endian,
+ names end with a zero byte, and times are µs since 2000.
 """
 
 from __future__ import annotations
 
 import struct
+from collections.abc import Callable, Sequence
 from enum import Enum
+from functools import partial
 from struct import Struct
 from typing import Final
 
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
+from mynode.values.output import Encode
+from mynode.values.types import Row
 
 type Lsn = int
 
@@ -38,6 +44,7 @@ _COLUMN_TYPE: Final = Struct(">Ii")
 _TRUNCATE: Final = Struct(">xIB")
 _COUNT: Final = Struct(">H")
 _LENGTH: Final = Struct(">I")
+_VALUE: Final = Struct(">cI")
 _TEXT, _NULL, _UNCHANGED, _NEW, _WHOLE = b"tnuNO"
 _IGNORED: Final = frozenset((b"O", b"Y", b"M"))
 """Origins, the names of types, and messages of applications."""
@@ -132,6 +139,61 @@ def read_lsn(text: str) -> Lsn:
     """The inverse of `lsn_text`. Raises `ValueError`."""
     high, _, low = text.partition("/")
     return int(high, 16) << 32 | int(low, 16)
+
+
+# --- encoding ---------------------------------------------------------------------------------------------------------
+
+
+def encode(message: Begin | Commit | Relation | Truncate) -> bytes:
+    """The bytes of a message. Those with rows come from `row_change`."""
+    match message:
+        case Begin(lsn, time_us, xid):
+            return b"B" + _BEGIN.pack(lsn, time_us, xid)[1:]
+        case Commit(lsn, end_lsn, time_us):
+            return b"C" + _COMMIT.pack(lsn, end_lsn, time_us)[1:]
+        case Truncate(oids, cascades, restarts):
+            return b"T" + _TRUNCATE.pack(len(oids), cascades + 2 * restarts)[1:] + b"".join(map(_LENGTH.pack, oids))
+        case Relation(oid, schema, name, identity, columns):
+            parts = [b"R", _qualified(oid, schema, name), _COLUMNS.pack(identity.encode(), len(columns))]
+            for each in columns:
+                parts += (
+                    bytes((each.is_key,)),
+                    each.name.encode(),
+                    b"\0",
+                    _COLUMN_TYPE.pack(each.type_oid, each.modifier),
+                )
+            return b"".join(parts)
+
+
+def type_name(oid: int, schema: str, name: str) -> bytes:
+    """The message that names a type which is not built in."""
+    return b"Y" + _qualified(oid, schema, name)
+
+
+def _qualified(oid: int, schema: str, name: str) -> bytes:
+    return _LENGTH.pack(oid) + f"{'' if schema == 'pg_catalog' else schema}\0{name}\0".encode()
+
+
+def row_change(kind: bytes, oid: int, *parts: bytes) -> bytes:
+    """An insert, an update or a delete. `parts` are a letter and a row from `row_writer`, once or twice."""
+    return b"".join((kind, _LENGTH.pack(oid), *parts))
+
+
+def row_writer(columns: Sequence[tuple[int, Encode]], *, is_binary: bool) -> Callable[[Row], bytes]:
+    """A function that writes the values at these ordinals, each with its encoder."""
+    count, head = _COUNT.pack(len(columns)), partial(_VALUE.pack, b"b" if is_binary else b"t")
+
+    def write(row: Row) -> bytes:
+        parts = [count]
+        for ordinal, encode_value in columns:
+            if (value := row[ordinal]) is None:
+                parts.append(b"n")
+            else:
+                data = encode_value(value)
+                parts += head(len(data)), data
+        return b"".join(parts)
+
+    return write
 
 
 # --- decoding ---------------------------------------------------------------------------------------------------------

@@ -152,6 +152,7 @@ class Role:
         valid_until: the time from which the password is not accepted, in ISO 8601 with the time zone.
         inherits: the default for the option INHERIT of its new memberships.
         connection_limit: how many sessions it may have; -1 for any number.
+        replicates: it may use replication slots, and so read all changes.
         defaults: set by ALTER DEFAULT PRIVILEGES in an older release.
     """
 
@@ -169,6 +170,7 @@ class Role:
     bypasses_policies: bool = False
     connection_limit: int = -1
     comment: str | None = None
+    replicates: bool = False
 
     def inherits_from(self, membership: Membership) -> bool:
         """Whether one of its memberships gives it the other role's privileges."""

@@ -418,6 +418,21 @@ class Policy(Frozen):
         return [each for each in (self.using, self.check) if each is not None]
 
 
+class Published(Frozen):
+    """Makes the table or schema that has it a member of a publication (`publications`).
+
+    Attributes:
+        publication: the id of the publication.
+        columns: the slots in its column list; None for all columns.
+        condition: its row filter, which is stored like the condition of an index.
+    """
+
+    id: int
+    publication: int
+    columns: tuple[int, ...] | None = None
+    condition: str | None = None
+
+
 class Table(Frozen):
     """A table. If it has no primary key, its rows have a row id instead, which statements cannot see.
 
@@ -435,6 +450,8 @@ class Table(Frozen):
         is_populated: false for a materialized view WITH NO DATA.
         has_row_security, forces_row_security: whether `policies` apply, and whether they also apply to the owner.
         policies: in the order of their names.
+        replica_identity: the letter of `pg_class.relreplident`. With `i`, `identity_index` is the oid of the index, or
+            0 for the primary key.
         first_id: the id that it had before TRUNCATE or a rewrite first gave it a new one, if they did.
 
     Invariants: columns have different names, and different slots below `slots`.
@@ -465,6 +482,9 @@ class Table(Frozen):
     forces_row_security: bool = False
     policies: tuple[Policy, ...] = ()
     first_id: int = NO_ID
+    replica_identity: str = "d"
+    identity_index: int = 0
+    published: tuple[Published, ...] = ()
 
     @property
     def oid(self) -> int:
@@ -750,6 +770,7 @@ class Schema(Frozen):
     grants: tuple[Grant, ...] = ()
     types: tuple[UserType, ...] = ()
     default_grants: tuple[DefaultGrants, ...] = ()
+    published: tuple[Published, ...] = ()
 
     @property
     def oid(self) -> int:

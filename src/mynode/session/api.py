@@ -142,6 +142,7 @@ class ClientState:
         names: given if it speaks PostgreSQL's protocol, and so has one session.
         cursors: the names of that session's cursors. The connection only reads them.
         copy: how far its COPY is, while one runs.
+        command: the replication command with which it streams, while it does.
         is_cancelled: set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work
             resets it.
     """
@@ -152,6 +153,7 @@ class ClientState:
     names: ProtocolNames | None = None
     cursors: Container[str] = ()
     copy: CopyProgress | None = None
+    command: str = ""
     is_cancelled: bool = False
 
 

@@ -10,6 +10,7 @@ from mynode.base.errors import SnapshotTooOldError
 from mynode.base.ids import Version
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.mvcc.history import HistoricView, historic_view, is_complete, oldest_version, version_at
+from mynode.mvcc.slots import all_slots
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session.effects import OpenView
@@ -38,6 +39,13 @@ def view_as_of(view: ReadView, when: ast.IntegerLiteral | ast.StringLiteral, now
     if (oldest := oldest_version(view)) > version:
         raise _too_old(f"version {version}", f"The oldest is version {oldest}.", when.position)
     return historic_view(view, version)
+
+
+def imported_view(view: ReadView, version: Version, now: datetime) -> HistoricView:
+    """The data of an exported snapshot. That of a replication slot does not expire before the slot moves."""
+    if any(slot.created == version for slot in all_slots(view.tree)) and is_complete(view, version):
+        return historic_view(view, version)
+    return view_as_of(view, ast.IntegerLiteral(version, 0), now)
 
 
 def view_again(transaction: Transaction) -> Steps[ReadView]:

@@ -336,6 +336,7 @@ class Backend:
             changed = started + timedelta(seconds=took_s)
         copy, progress = self.client.copy, self.progress if took_s is None else None
         sql = self.sql if copy is None else copy.sql
+        command = self.client.command
         return BackendRow(
             pid=self.pid,
             datname=self.database,
@@ -348,8 +349,8 @@ class Backend:
             state_change=_us(changed),
             wait_event_type=wait[0],
             wait_event=wait[1],
-            state=state if copy is None else "active",
-            query=self._backends.statistics.counts_of(sql).text[:query_chars],
+            state="active" if copy or command else state,
+            query=command or self._backends.statistics.counts_of(sql).text[:query_chars],
             held_bytes=0 if self.listener is None else self.listener.held_bytes,
             session="" if progress is None else short_id(self.session),
             progress=progress,

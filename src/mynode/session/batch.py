@@ -57,7 +57,7 @@ from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
-from mynode.mvcc.keyspace import ROWS, TABLE_BYTES, table_of
+from mynode.mvcc.keyspace import ROWS, STATEMENTS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import ACCESS_SHARE, AWAIT, NOWAIT, ROW_EXCLUSIVE, LockNotes, Locks
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
@@ -212,6 +212,8 @@ class Batch:
         self._held, self._must_wait = held, must_wait
         self._batches = batches
         self._transaction, self._reads = transaction, transaction.reads
+        if transaction.view.has_logical_slots:
+            transaction.writes.begin_statement()
         self._now = now
         self._members: dict[SessionId, Member] = {}
         self._asked: Locks = {}
@@ -327,11 +329,16 @@ class Batch:
         if job.session in self._members or (overwrites(shared.writes, reads) and not self._can_come_first(job)):
             return None
         self._reads.add_all(reads)
+        log, shared.writes.log = shared.writes.log, None  # It gets the job's own log instead.
         for key, value in job.writes.items():
-            shared.writes.put(key, value)
+            if key != STATEMENTS:
+                shared.writes.put(key, value)
+        if log is not None:
+            log.add_transaction(job.writes)
+            shared.writes.log = log
         shared.writes.has_notes = True
         request = Request(job.session, job.sequence, job.floor, ENCODED_COMMIT)
-        return self._join(Member(request, job.writes, job.present, None))
+        return self._join(Member(request, _written(job), job.present, None))
 
     def _can_come_first(self, job: BatchedCommit) -> bool:
         """Whether the members neither read nor write what the transaction writes."""
@@ -352,6 +359,8 @@ class Batch:
         numbers, known = Numbers(self._batches.numbers), len(present)
         transaction.notes = LockNotes(claimed=self._held and partial(self._held, job.session, self._members))
         savepoint = writes.savepoint()
+        if writes.log is not None:
+            writes.log.begin_transaction()
         try:
             result = self._result(job, numbers, savepoint)
             if self._must_wait is not None:
@@ -424,6 +433,10 @@ class Batch:
             self._result_bytes += _bytes_of(member.asked)
             self._asked.update((key, modes & ~NOWAIT | self._asked.get(key, 0)) for key, modes in member.asked.items())
         return member
+
+
+def _written(job: BatchedCommit) -> Collection[bytes]:
+    return job.writes.keys() - {STATEMENTS} if STATEMENTS in job.writes else job.writes
 
 
 def _asked(notes: LockNotes, room_bytes: int) -> Locks:

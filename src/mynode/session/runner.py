@@ -272,7 +272,7 @@ class Runner:
         if not (name.isascii() and name.isdecimal() and len(name) < _VERSION_DIGITS):
             raise InvalidParameterValueError(f'invalid snapshot identifier: "{shortened(name)}"')
         newest = yield from open_view(OpenFreshView())
-        past = old_views.view_as_of(newest, ast.IntegerLiteral(int(name), 0), self.now())
+        past = old_views.imported_view(newest, int(name), self.now())
         is_superuser = current_role(self._engine.catalog(self.transaction(newest))).is_superuser
         if not is_superuser and newest.newest_exceeds(CATALOG, CATALOG_END, past.version):
             raise serialization_failure(level, "a change of the schema or of privileges since the snapshot")

@@ -24,6 +24,7 @@ from mynode.base.limits import (
     MAX_IDENTIFIER_BYTES,
     MAX_SESSION_SETTINGS,
     MAX_SETTING_BYTES,
+    MAX_SLOTS,
     MIB,
     RETENTION_ENTRIES,
     SLOT_BYTES,
@@ -468,6 +469,7 @@ _FACTS: Final = {
     "block_size": str(PAGE_BYTES),
     "cluster_name": "",
     "data_checksums": "on",
+    "data_directory_mode": "0700",
     "fsync": "on",
     "hot_standby": "off",
     "integer_datetimes": "on",
@@ -477,8 +479,8 @@ _FACTS: Final = {
     "logging_collector": "off",
     "max_connections": str(MAX_CONNECTIONS),
     "max_prepared_transactions": "0",
-    "max_replication_slots": "0",
-    "max_wal_senders": "0",
+    "max_replication_slots": str(MAX_SLOTS),
+    "max_wal_senders": str(MAX_SLOTS),
     "max_worker_processes": "0",
     "pg_stat_statements.max": str(STATEMENTS_KEPT),
     "reserved_connections": "0",
@@ -487,7 +489,7 @@ _FACTS: Final = {
     "synchronous_standby_names": "",
     "track_activity_query_size": "1024",
     "track_commit_timestamp": "off",
-    "wal_level": "replica",
+    "wal_level": "logical",
 }
 _OF_POSTGRESQL: Final = {
     "autovacuum_analyze_scale_factor": "0.1",
@@ -687,6 +689,7 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     "timezone": Setting("UTC", "The time zone in which dates and times are read and shown.", read_time_zone),
     TRACING: Setting("off", "Trace statements, for SHOW TRACE.", read_boolean),
+    "wal_sender_timeout": Setting("1min", "A consumer of changes that is silent for this long is sent away.", DURATION),
     "work_mem": Setting(
         _WORK_SIZE("", str(WORK_BYTES // KIB)), "The memory of a sort or hash table before it spills.", _WORK_SIZE
     ),

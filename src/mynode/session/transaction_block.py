@@ -307,7 +307,16 @@ def command_of(parsed: ParsedStatement) -> str:
         tree = next(table.change for table in tree.tables if isinstance(table, ast.CommonChange))
     if isinstance(tree, ast.MaterializedStatement):
         return materialized.command_of(tree.text)
-    if isinstance(tree, (ast.RoutineStatement, ast.PolicyStatement, ast.ExtensionStatement, ast.SubscriptionStatement)):
+    if isinstance(
+        tree,
+        (
+            ast.RoutineStatement,
+            ast.PolicyStatement,
+            ast.PublicationStatement,
+            ast.ExtensionStatement,
+            ast.SubscriptionStatement,
+        ),
+    ):
         return first_words(tree.text)
     name = type(tree).__name__
     return "".join(f" {letter}" if letter.isupper() else letter for letter in name).strip().upper()

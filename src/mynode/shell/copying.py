@@ -34,7 +34,6 @@ from mynode.postgres.copying import (
     select_of,
     usual_columns,
 )
-from mynode.postgres.formats import text_of
 from mynode.postgres.statements import is_copy
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
 from mynode.shell.catalog import EQUALS
@@ -44,6 +43,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.tokens import split_statements
+from mynode.values.output import text_of
 from mynode.values.types import Value
 
 _COMMAND: Final = re.compile(

@@ -23,7 +23,19 @@ from mynode.relation.dependencies import (
 )
 from mynode.relation.names import RelationKey, relation_key
 from mynode.relation.routines import Routine, Trigger
-from mynode.relation.schema import Check, Column, Index, Partitioning, Policy, Schema, Table, UserType, View, ViewColumn
+from mynode.relation.schema import (
+    Check,
+    Column,
+    Index,
+    Partitioning,
+    Policy,
+    Published,
+    Schema,
+    Table,
+    UserType,
+    View,
+    ViewColumn,
+)
 from mynode.sql.binding.names import cascade_notices, shown, use_types
 from mynode.sql.binding.notes import Notes
 from mynode.sql.execution.context import ExecutionContext
@@ -168,6 +180,8 @@ def refuse_type_change(column: Use, name: str, catalog: Catalog, *, keeps_type: 
                 continue
             case Trigger() | Policy():
                 use = f"in a {type(dependent.part).__name__.lower()} definition"
+            case Published():
+                use = "by a publication WHERE clause"
             case Routine():
                 use = "by a function or procedure"
             case _:
@@ -225,6 +239,9 @@ def described(dependent: Dependent, catalog: Catalog) -> str:
             return f"index {name}"
         case Check(name) | Index(name=name):
             return f"constraint {name} on {of}"
+        case Published(publication=number):
+            name = next(each.name for each in catalog.publications if each.id == number)
+            return f"publication of {of} in publication {name}"
         case Policy(name=name) | Trigger(name=name):
             return f"{type(dependent.part).__name__.lower()} {name} on {of}"
     return of

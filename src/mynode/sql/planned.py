@@ -68,6 +68,7 @@ lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.replication import api as replication
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.upgrade import definitions as older_definitions
 
@@ -77,6 +78,7 @@ _DEFINING: Final = (
     ast.ExtensionStatement,
     ast.MaterializedStatement,
     ast.PolicyStatement,
+    ast.PublicationStatement,
     ast.Reindex,
 )
 _SKIPS_UNREAD: Final = (
@@ -188,6 +190,8 @@ def plan_statement(
             execute = partitions.with_partitions_altered(execute, node, parsed, tables)
         if empty := [table for table in tables.used.values() if not table.is_populated]:
             execute = materialized.refusing_unpopulated(execute, node, empty[0])
+        if catalog.publications:
+            execute = replication.checking_identities(execute, node, catalog)
         if isinstance(node, plan.SchemaPlan) and catalog.has_routines:
             execute = routines.with_dependents(execute, node)
         if catalog.additions and isinstance(node, plan.SchemaPlan):

@@ -26,7 +26,17 @@ from mynode.base.ids import LogIndex, NodeId, SessionId, Version
 from mynode.base.limits import BUSY_KEYS_TOLD
 from mynode.machine.commands import BatchCommand, TransactionCommand, decode_command, is_staging
 from mynode.machine.outcomes import stored_outcome
-from mynode.mvcc.keyspace import ADVISORY, ASKED, CATALOG, INDEXES, ROWS, TABLE_BYTES, revocation_key, table_of
+from mynode.mvcc.keyspace import (
+    ADVISORY,
+    ASKED,
+    CATALOG,
+    INDEXES,
+    ROWS,
+    STATEMENTS,
+    TABLE_BYTES,
+    revocation_key,
+    table_of,
+)
 from mynode.mvcc.locks import (
     ACCESS_SHARE,
     BY_NAME,
@@ -81,6 +91,7 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
     for key, value in writes:
         rows[key] = FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE
         starts.add(key[:TABLE_BYTES])
+    rows.pop(STATEMENTS, None)
     tables.update((table_of(start), ROW_EXCLUSIVE) for start in sorted(starts) if start[:1] in (ROWS, INDEXES))
     return tables | rows | dict.fromkeys(fences(starts), ROW_EXCLUSIVE)
 

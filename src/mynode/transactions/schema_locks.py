@@ -50,6 +50,7 @@ from mynode.relation.definitions import Record, definitions_in, uses_in
 from mynode.relation.extensions import Additions, decode_additions
 from mynode.relation.keys import ACCESS_CHANGED, CATALOG_END, SCHEMA_LOCKS, RecordKind, record_kind
 from mynode.relation.names import PUBLIC, RelationKey, is_temporary, name_of, schema_of
+from mynode.relation.publications import Publication, decode_publications
 from mynode.relation.roles import EVERYBODY, SUPERUSER_ID, decode_role
 from mynode.relation.routines import Routine, decode_routine
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema, Sequence, Table, UserType, View
@@ -152,6 +153,8 @@ def _record(key: bytes, value: bytes | None) -> _Record:
         reader.schema(schema)
     elif kind is RecordKind.ADDITIONS:
         reader.additions(decode_additions(value))
+    elif kind is RecordKind.PUBLICATIONS:
+        reader.publications(decode_publications(value))
     elif kind is RecordKind.DATABASE and (number := msgpack.unpackb(value)) is not None:
         reader.provides[_object("database", number)] = set()
     elif kind is RecordKind.ROLE:
@@ -190,6 +193,7 @@ class _Reader:
         self.provides[self._named("schema", schema.name)] = self.provides[self._numbered(schema.oid)] = {schema.id}
         self.is_temporary = is_temporary(schema.name)
         self.access(schema)
+        self.uses.update(self._numbered(FIRST_OID + each.publication) for each in schema.published)
         for each in schema.types:
             numbers = each.oid, each.array_oid
             for name in (self._named("name", schema.name, each.name), *(self._numbered(oid) for oid in numbers)):
@@ -233,6 +237,7 @@ class _Reader:
                 set()
             )
         self.uses.update(self._relation(foreign_key.table) for foreign_key in table.foreign_keys)
+        self.uses.update(self._numbered(FIRST_OID + each.publication) for each in table.published)
         for role in (role for policy in table.policies for role in policy.roles):
             self._role(role)
 
@@ -242,6 +247,11 @@ class _Reader:
             self._role(each.owner)
             if each.schema != "pg_catalog":
                 self.uses.add(self._named("schema", each.schema))
+
+    def publications(self, publications: Iterable[Publication]) -> None:
+        for each in publications:
+            self.provides[self._numbered(each.oid)] = set()
+            self._role(each.owner)
 
     def routine(self, routine: Routine) -> None:
         self._in_schema(routine)

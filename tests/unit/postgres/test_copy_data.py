@@ -15,10 +15,10 @@ from mynode.base.sql_errors import BadCopyFileFormatError, CharacterNotInReperto
 from mynode.postgres import by_column
 from mynode.postgres.binary import decode_int
 from mynode.postgres.copy_data import BinaryReader, CopyWriter, Fields, TextReader, reader_for
-from mynode.postgres.formats import text_of
 from mynode.postgres.replies import copy_data
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
+from mynode.values.output import text_of
 from tests.support.examples import IS_SOAK
 
 COLUMNS = ("a", "b")

@@ -19,12 +19,10 @@ import trio
 
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.slot_client import SlotClient
-from mynode.actors.shared.space import DiskSpace
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import MIB, MIN_SLOT_BYTES, SLOT_INTERVAL_S
+from mynode.base.limits import MIB, SLOT_INTERVAL_S
 from mynode.mvcc.slots import Slot, all_slots, current_position
-from mynode.mvcc.view import ReadView
-from mynode.relation.databases import was_dropped
+from mynode.relation.databases import outlasts
 from mynode.session.system_settings import slot_limit_bytes
 
 log = structlog.get_logger(__name__)
@@ -36,13 +34,8 @@ _SILENCE_S: Final = 20.0
 class SlotLimits:
     """How close the slots are to their loss, as this node sees it. Any task can ask."""
 
-    def __init__(self, slots: SlotClient, space: DiskSpace) -> None:
-        self._newest = slots.newest_view
-        self._space = space
-
-    def limit_bytes(self, view: ReadView) -> float:
-        """A slot that keeps more is given up."""
-        return min(slot_limit_bytes(view), max(MIN_SLOT_BYTES, self._space.spare_bytes()))
+    def __init__(self, slots: SlotClient) -> None:
+        self._newest, self._limit_bytes = slots.newest_view, slots.limit_bytes
 
     def kept_bytes(self) -> dict[str, int]:
         """What each valid slot keeps."""
@@ -52,7 +45,7 @@ class SlotLimits:
     def fullest(self) -> float:
         """The largest share of the limit that a valid slot has used."""
         most = max(self.kept_bytes().values(), default=0)
-        return most and most / max(1, self.limit_bytes(self._newest()))
+        return most and most / max(1, self._limit_bytes())
 
     def lost_count(self) -> int:
         """How many slots were given up."""
@@ -65,7 +58,7 @@ class SlotLimits:
         """See `NodeStatus.warnings`."""
         found = [f"replication slot {slot.name} is lost, because {slot.lost}. Drop it" for slot in self._lost()]
         for name, kept in self.kept_bytes().items():
-            if 2 * kept > (limit := self.limit_bytes(self._newest())):
+            if 2 * kept > (limit := self._limit_bytes()):
                 found.append(
                     f"replication slot {name} is {kept / MIB:,.0f} MiB behind, and will be lost at "
                     f"{limit / MIB:,.0f} MiB. Start its consumer, or drop it"
@@ -76,9 +69,8 @@ class SlotLimits:
 class SlotWatcher:
     """Looks at the slots every `SLOT_INTERVAL_S` while its node leads and there are any."""
 
-    def __init__(self, slots: SlotClient, limits: SlotLimits, raft: PublishedRaft) -> None:
+    def __init__(self, slots: SlotClient, raft: PublishedRaft) -> None:
         self._slots = slots
-        self._limits = limits
         self._raft = raft
         self._heard_s: dict[bytes, float] = {}
         """When the holder of each temporary slot was last known to be alive, by the slot's token."""
@@ -101,9 +93,9 @@ class SlotWatcher:
     async def _check(self, slot: Slot) -> None:
         view = self._slots.newest_view()
         kept = current_position(view) - slot.position
-        if slot.database is not None and was_dropped(view, slot.database, slot.created):
+        if slot.database is not None and not slot.lost and not outlasts(view, slot.database, slot.version):
             await self._slots.drop(slot)
-        elif not slot.lost and kept > self._limits.limit_bytes(view):
+        elif not slot.lost and kept > self._slots.limit_bytes():
             limit = "max_slot_wal_keep_size" if kept > slot_limit_bytes(view) else "the free space on the disks"
             why = f"it was {kept / MIB:,.0f} MiB behind, which is more than {limit}"
             log.warning("needs attention", what=f"replication slot {slot.name} is lost, because {why}")

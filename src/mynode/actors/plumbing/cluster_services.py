@@ -14,6 +14,7 @@ from mynode.actors.plumbing.cluster_messages import (
     ListBackends,
     SignalBackend,
 )
+from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.actors.shared.pace import Pacer
 from mynode.base.errors import LoadError
@@ -28,6 +29,7 @@ from mynode.relation.counter_records import (
 from mynode.session.vacuum import Vacuum
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.sql.functions.sleeping import InThread, Sleep
+from mynode.sql.functions.slots import Await, GetSlots
 lazy from mynode.actors.subscriber import publisher
 lazy from mynode.sql.subscriptions.source import AskSource
 
@@ -44,8 +46,11 @@ class Spread(NodeRequest):
 class ClusterServices:
     """For the tasks of sessions, in which the waiting happens. `new_cleaner` makes one for each VACUUM FULL."""
 
-    def __init__(self, client: ClusterClient, pacer: Pacer, new_cleaner: Callable[[], Cleaner]) -> None:
+    def __init__(
+        self, client: ClusterClient, slots: SlotClient, pacer: Pacer, new_cleaner: Callable[[], Cleaner]
+    ) -> None:
         self._client = client
+        self._slots = slots
         self._pacer = pacer
         self._new_cleaner = new_cleaner
         self._threads = trio.CapacityLimiter(_THREADS)
@@ -68,6 +73,10 @@ class ClusterServices:
                 return waits if isinstance(waits, LockList) else None
             case Vacuum():
                 return await self._new_cleaner().vacuum(request)
+            case GetSlots():
+                return self._slots
+            case Await(call):
+                return await call()
             case Spread(version):
                 return await self._pacer.spread(version)
             case ListBackends():

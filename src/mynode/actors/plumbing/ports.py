@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
-from typing import Annotated, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 
 from msgspec import Meta
 
@@ -53,6 +53,10 @@ class Diversion(Frozen):
     line: object
 
 
+if TYPE_CHECKING:
+    from mynode.actors.plumbing.slot_client import SlotClient
+
+
 class ClientConnection(Protocol):
     """A client's connection, which carries any number of SQL sessions. One task sends and one receives."""
 
@@ -88,6 +92,10 @@ class ClientConnection(Protocol):
 
 class SessionPort(Protocol):
     """Accepts clients; implemented by `actors.shared.entrance`."""
+
+    @property
+    def slots(self) -> SlotClient:
+        """The replication slots, for the clients that stream from them."""
 
     async def roles(self, *, fresh: bool) -> Roles:
         """All roles by name, as this node knows them. With `fresh`, every acknowledged change is included.

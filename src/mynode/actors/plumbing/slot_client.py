@@ -11,6 +11,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
+from hashlib import blake2b
 from random import Random
 from typing import Final
 
@@ -20,27 +21,30 @@ from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_messages import BackendList, ListBackends
 from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.shared.space import DiskSpace
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import NodeBusyError, OutcomeUnknownError
 from mynode.base.frozen import replace
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_SLOTS
+from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_SLOTS, MIN_SLOT_BYTES, SPILLED_WRITES_BYTES
 from mynode.base.sql_errors import (
     ConfigurationLimitError,
     DuplicateObjectError,
     InvalidNameError,
     ObjectInUseError,
     PrerequisiteStateError,
-    UndefinedObjectError,
 )
 from mynode.machine.commands import SlotCommand
 from mynode.machine.outcomes import Committed
 from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.journal import ChangeReader
 from mynode.mvcc.keyspace import DatabaseId
-from mynode.mvcc.slots import Position, Slot, all_slots, current_position, find_slot
+from mynode.mvcc.slots import Position, Slot, all_slots, check_valid, current_position, existing, find_slot
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 from mynode.session.backends import node_of
+from mynode.session.system_settings import slot_limit_bytes
 
 _NAME: Final = re.compile(rf"[a-z0-9_]{{1,{MAX_IDENTIFIER_BYTES}}}")
 _TRIES: Final = 8
@@ -54,12 +58,28 @@ class SlotClient:
 
     Args:
         now_ms: returns the cluster's time.
+
+    Attributes:
+        system_id: the cluster's id as a number, by which consumers know where their positions come from.
     """
 
-    def __init__(self, access: StateAccess, client: ClusterClient, now_ms: Callable[[], int], random: Random) -> None:
+    def __init__(
+        self,
+        access: StateAccess,
+        client: ClusterClient,
+        *,
+        space: DiskSpace,
+        files: TemporaryFiles,
+        cluster_id: str,
+        now_ms: Callable[[], int],
+        random: Random,
+    ) -> None:
+        self.system_id = int.from_bytes(blake2b(cluster_id.encode(), digest_size=8).digest()) >> 1
+        self._space = space
+        self._files = files
         self._access = access
         self._client = client
-        self._now_ms = now_ms
+        self.now_ms = now_ms
         self._random = random
         self.fresh_view, self.view_of = access.open_fresh_view, access.open_view
 
@@ -70,6 +90,16 @@ class SlotClient:
     def reader(self) -> ChangeReader:
         """A reader of this node's journal. `view_of` waits for the next version."""
         return ChangeReader(self.newest_view)
+
+    def new_map(self) -> WriteSet:
+        """An empty map for a reader's work. It spills to a temporary file, if its keys begin like those of rows."""
+        found = WriteSet()
+        found.use_files(self._files, SPILLED_WRITES_BYTES)
+        return found
+
+    def limit_bytes(self) -> float:
+        """A slot that keeps more is given up."""
+        return min(slot_limit_bytes(self.newest_view()), max(MIN_SLOT_BYTES, self._space.spare_bytes()))
 
     async def create(
         self, name: str, database: DatabaseId | None = None, plugin: str = "", *, temporary_of: int = 0
@@ -88,7 +118,7 @@ class SlotClient:
         old = find_slot((await self.fresh_view()).tree, name)
         if old is not None and old.is_temporary and not await self.is_held(old):
             await self.drop(old)
-        draft = Slot(name, self._random.randbytes(8), database, plugin, holder=temporary_of, since_ms=self._now_ms())
+        draft = Slot(name, self._random.randbytes(8), database, plugin, holder=temporary_of, since_ms=self.now_ms())
 
         def created(slot: Slot | None, view: ReadView) -> Slot:
             if slot is None:
@@ -124,12 +154,13 @@ class SlotClient:
         """Like `advance`, for the commits that end up to a position. With `releases`, the holder also gives it back."""
 
         def confirmed(slot: Slot | None, view: ReadView) -> Slot:
-            slot = check_valid(known, slot)
-            if (reached := min(position, current_position(view))) > slot.position:
-                version = min(self.reader().version_before(reached, slot.version), view.version)
+            if not (releases and slot and slot.lost):
+                slot = check_valid(known, slot)
+            if (reached := min(position, current_position(view))) > slot.position and not slot.lost:
+                version = ChangeReader(lambda: view).version_before(reached, slot.version)
                 slot = replace(slot, version=version, position=reached)
             if releases and not slot.is_temporary and _holder(slot) == _holder(known):
-                return replace(slot, holder=0, since_ms=self._now_ms())
+                return replace(slot, holder=0, since_ms=self.now_ms())
             return slot
 
         return existing(known.name, await self._change(known.name, confirmed))
@@ -137,7 +168,7 @@ class SlotClient:
     async def acquire(self, known: Slot, pid: int) -> Slot:
         """Make this session the holder. Raises `ObjectInUseError`, and the errors of `check_valid`."""
         await self.check_free(known, pid)
-        holder = pid, self._now_ms()
+        holder = pid, self.now_ms()
 
         def acquired(slot: Slot | None, _: ReadView) -> Slot:
             slot = check_valid(known, slot)
@@ -197,30 +228,6 @@ class SlotClient:
             if attempt == _TRIES:
                 raise NodeBusyError(f'replication slot "{name}" is being changed by others', hint="Try again.")
         return unreachable("the last attempt returns or raises")
-
-
-def existing(name: str, slot: Slot | None) -> Slot:
-    """The slot. Raises `UndefinedObjectError` for None."""
-    if slot is None:
-        raise UndefinedObjectError(f'replication slot "{name}" does not exist')
-    return slot
-
-
-def check_valid(known: Slot, slot: Slot | None) -> Slot:
-    """The slot that now has the name of a known one.
-
-    Raises:
-        UndefinedObjectError: the known slot was dropped.
-        PrerequisiteStateError: it is lost.
-    """
-    slot = existing(known.name, slot if slot and slot.token == known.token else None)
-    if slot.lost:
-        raise PrerequisiteStateError(
-            f'can no longer access replication slot "{slot.name}"',
-            detail=f"This replication slot has been invalidated because {slot.lost}.",
-            hint="Drop the slot, create it again, and copy the tables anew.",
-        )
-    return slot
 
 
 def _holder(slot: Slot) -> tuple[int, int]:

@@ -11,6 +11,7 @@ from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import ClientConnection
 from mynode.actors.plumbing.published import Published, PublishedRaft
+from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
@@ -48,6 +49,7 @@ class Entrance:
         access: StateAccess,
         client: ClusterClient,
         raft: PublishedRaft,
+        slots: SlotClient,
         session_count: Published[int],
         roles_in: Callable[[ReadView], Roles],
     ) -> None:
@@ -56,6 +58,7 @@ class Entrance:
         self._access = access
         self._client = client
         self._raft = raft
+        self.slots = slots
         self._session_count = session_count
         self._roles_in = roles_in
         self._followers: set[Connection] = set()

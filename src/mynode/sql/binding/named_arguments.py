@@ -30,6 +30,10 @@ PARAMETERS: Final[dict[str, _Parameters]] = {
         "create_if_missing": True,
         "null_value_treatment": "use_json_null",
     },
+    "pg_create_logical_replication_slot": {
+        **dict.fromkeys(("slot_name", "plugin"), _MISSING),
+        **dict.fromkeys(("temporary", "twophase", "failover"), False),
+    },
     "jsonb_insert": {"jsonb_in": _MISSING, "path": _MISSING, "replacement": _MISSING, "insert_after": False},
     **{
         f"jsonb_path_{name}{suffix}": _ON_PATH

@@ -75,7 +75,7 @@ def _role_rows(objects: CatalogObjects) -> Iterator[Row]:
             role.creates_roles,
             role.creates_databases,
             role.can_login,
-            role.is_superuser,
+            role.is_superuser or role.replicates,
             role.connection_limit,
             role.is_superuser or role.bypasses_policies,
             _until(role),
@@ -89,7 +89,16 @@ def _users(objects: CatalogObjects) -> Iterator[Row]:
         if role.can_login:
             can_all, bypasses = role.is_superuser, role.is_superuser or role.bypasses_policies
             config = _config(objects, Scope(role.id, EVERY_DATABASE))
-            yield role.name, role.id, role.creates_databases, can_all, can_all, bypasses, _until(role), config
+            yield (
+                role.name,
+                role.id,
+                role.creates_databases,
+                can_all,
+                can_all or role.replicates,
+                bypasses,
+                _until(role),
+                config,
+            )
 
 
 def _verifier(row: Row, objects: CatalogObjects) -> str | None:

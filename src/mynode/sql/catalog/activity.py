@@ -11,6 +11,7 @@ from mynode.sql.catalog.objects import FIRST_DATABASE_OID
 from mynode.sql.functions.backends import BackendContext, address_of, may_inspect
 from mynode.sql.functions.lock_questions import ListLocks, ListWaits, LockList, LockType
 from mynode.values.types import Row
+lazy from mynode.sql.replication import api as replication
 
 HIDDEN_TEXT: Final = "<insufficient privilege>"
 _HIDDEN: Final = (HIDDEN_TEXT, *[None] * 9)
@@ -62,6 +63,14 @@ def _locks(context: BackendContext) -> Iterator[Row]:
         yield lock.type, *subject, f"{lock.pid}/0", lock.pid, lock.mode, lock.is_granted, False
 
 
+def _slots(context: BackendContext) -> Iterator[Row]:
+    return replication.slot_rows(context)
+
+
+def _consumers(context: BackendContext) -> Iterator[Row]:
+    return replication.replication_rows(context)
+
+
 ACTIVITY_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterator[Row]]]]] = {
     "pg_catalog.pg_stat_activity": (
         "datid datname pid usesysid usename application_name query client_addr backend_start xact_start query_start "
@@ -71,6 +80,16 @@ ACTIVITY_TABLES: Final[Mapping[str, tuple[str, Callable[[BackendContext], Iterat
     "pg_catalog.pg_locks": (
         "locktype database relation classid objid objsubid virtualtransaction pid mode granted fastpath",
         _locks,
+    ),
+    "pg_catalog.pg_replication_slots": (
+        "slot_name plugin slot_type datoid database temporary active active_pid restart_lsn confirmed_flush_lsn "
+        "wal_status safe_wal_size two_phase inactive_since conflicting invalidation_reason failover synced",
+        _slots,
+    ),
+    "pg_catalog.pg_stat_replication": (
+        "pid usesysid usename application_name client_addr backend_start state sent_lsn write_lsn flush_lsn replay_lsn "
+        "sync_priority sync_state",
+        _consumers,
     ),
 }
 """The tables whose rows come from other nodes too: the columns that have values, and what computes these."""

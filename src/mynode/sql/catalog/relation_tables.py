@@ -9,6 +9,7 @@ from typing import Final
 
 from mynode.base.pausing import pause_if_due
 from mynode.relation.names import is_temporary
+from mynode.relation.publications import identity_key
 from mynode.relation.schema import (
     Check,
     Column,
@@ -90,7 +91,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             kind in "vm",
             _has_triggers(of) and kind != "i",
             table is None or table.is_populated,
-            "d" if kind in "rm" else "n",
+            table.replica_identity if table else "n",
             *((table.has_row_security, table.forces_row_security) if table else (False, False)),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
             (of.options or None) if isinstance(of, View) else None,
@@ -221,6 +222,7 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
             index_expressions(index),
             index.condition if isinstance(index, Index) else None,
             isinstance(index, Index) and index.nulls_are_equal,
+            table.replica_identity == "i" and identity_key(table) is index,
         )
 
 
@@ -352,7 +354,8 @@ RELATION_TABLES: Final[Mapping[str, Filling]] = {
     "pg_catalog.pg_attrdef": Filling("oid adrelid adnum adbin", _defaults, {"oid": by_oid, "adrelid": by_oid}),
     "pg_catalog.pg_index": Filling(
         "indexrelid indrelid indnatts indnkeyatts indisunique indisexclusion indisprimary indimmediate indisvalid "
-        "indisready indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct",
+        "indisready indislive indkey indcollation indclass indoption indexprs indpred indnullsnotdistinct "
+        "indisreplident",
         _indexes,
         {"indexrelid": by_oid, "indrelid": by_oid},
     ),

@@ -46,6 +46,7 @@ from mynode.values.types import C_COLLATION, Row, Value, collated, is_collatable
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.replication import api as replication
 lazy from mynode.sql.routines import api as routines
 
 SETTINGS_TABLE: Final = "pg_catalog.pg_settings"
@@ -89,6 +90,7 @@ _WITH_DEFINITIONS: Final = frozenset(
         "pg_catalog.pg_indexes",
         "pg_catalog.pg_matviews",
         "pg_catalog.pg_policies",
+        "pg_catalog.pg_publication_tables",
     )
 )
 
@@ -208,6 +210,8 @@ def _added(name: str, objects: CatalogObjects) -> Iterator[Row]:
         if each is not None:
             yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.tables_with("policies") and (each := policies.FILLINGS.get(name)) is not None:
+        yield from completed(name, each.columns, each.rows(objects))
+    if objects.catalog.publications and (each := replication.FILLINGS.get(name)) is not None:
         yield from completed(name, each.columns, each.rows(objects))
     if objects.catalog.has_partitions and (each := partitions.FILLINGS.get(name)) is not None:
         yield from completed(name, each.columns, each.rows(objects))

@@ -16,7 +16,7 @@ from mynode.base.sql_errors import (
     UndefinedTableError,
 )
 from mynode.relation.acl import Acl, Grants, for_new_owner, roles_in, without_roles
-from mynode.relation.catalog import mark_access_changed, put_additions, put_object
+from mynode.relation.catalog import mark_access_changed, put_additions, put_object, put_publications
 from mynode.relation.databases import move_old_defaults
 from mynode.relation.names import name_of
 from mynode.relation.roles import (
@@ -228,6 +228,8 @@ class _AccessChange:
             lambda each: replace(each, owner=new) if each.owner in old else each
         )
         put_additions(self._transaction, additions)
+        given = [replace(each, owner=new) if each.owner in old else each for each in self._catalog.publications]
+        put_publications(self._transaction, given)
         if self._catalog.internal_tables:
             large_objects.change_owned(self._context, old, new)
         reassign_subscriptions(self._transaction, old, new)

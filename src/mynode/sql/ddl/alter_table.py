@@ -84,6 +84,7 @@ def alter_table(node: plan.AlterTable) -> Execute:
             put_table(transaction, _current(transaction, parent))  # Its open writers have not checked the key.
         if rewrite is not None:
             rewrite(TableRows(table), context)
+            _log_rewrite(transaction, before, table)
         for draft in after.indexes:
             online = after.is_alone and transaction.notes.builds_online
             create_index(transaction, _current(transaction, table.key), draft, online=online)
@@ -92,6 +93,17 @@ def alter_table(node: plan.AlterTable) -> Execute:
         return Completion("ALTER TABLE", -1)
 
     return without_rows(run)
+
+
+def _log_rewrite(transaction: Transaction, before: Table, table: Table) -> None:
+    """Tell logical replication if the rewrite is all that has happened to the rows, since it publishes nothing then."""
+    if (log := transaction.writes.log) is not None:
+        log.cut()
+        old, new = row_prefix(before.id), row_prefix(table.id)
+        if old in log.truncated:
+            log.truncated[new] = log.truncated[old]
+        elif old in log.rewritten or not transaction.has_written_in(old, after_prefix(old)):
+            log.rewritten.add(new)
 
 
 def _create_detached_sequences(transaction: Transaction, after: plan.Alteration) -> None:
@@ -198,6 +210,8 @@ def truncate(node: plan.Truncate) -> Execute:
                     transaction.delete(key)
                 continue
             empty = emptied(transaction, before)
+            if (log := transaction.writes.log) is not None:
+                log.truncated[row_prefix(empty.id)] = node.options
             put_table(transaction, empty)
             discard(transaction, before, empty)
         for sequence, users in node.restarts:
@@ -212,8 +226,9 @@ def _few_keys(transaction: Transaction, table: Table) -> list[tuple[bytes, bytes
     """The ranges of the table's rows and index entries, if TRUNCATE can delete these one by one.
 
     It cannot if rows that it does not see would make it fail, or if a statement that has called it must notice.
+    Logical replication must not take it for a DELETE either.
     """
-    if transaction.notes.keeps_view or transaction.notes.statements > 1:
+    if transaction.notes.keeps_view or transaction.notes.statements > 1 or transaction.writes.log is not None:
         return None
     prefixes = [row_prefix(table.id), *(index_prefix(table.id, index.id) for index in table.indexes)]
     ranges = [(prefix, after_prefix(prefix)) for prefix in prefixes]

@@ -229,6 +229,7 @@ class _RoleChange:
     def _with_options(self, role: Role, options: Iterable[ast.RoleOption]) -> Role:
         given: dict[str, Any] = dict(options)
         guarded = {"is_superuser": "SUPERUSER", "creates_databases": "CREATEDB", "bypasses_policies": "BYPASSRLS"}
+        guarded["replicates"] = "REPLICATION"
         for option, word in guarded.items():
             is_changed = given.get(option, getattr(role, option)) != getattr(role, option)
             if is_changed and not (self.me.is_superuser or getattr(self.me, option)):
@@ -329,6 +330,7 @@ def uses_of_role(catalog: Catalog, role: Role, transaction: Transaction) -> Iter
         for each in catalog.additions.all()
         if each.owner == role.id
     )
+    yield from (f"owner of publication {each.name}" for each in catalog.publications if each.owner == role.id)
     for table in catalog.tables.values():
         yield from (
             f"target of policy {each.name} on table {table.name}" for each in table.policies if role.id in each.roles

@@ -20,6 +20,7 @@ from mynode.sql.syntax.keywords import quoted
 lazy from mynode.sql.extensions import citext, digests, hstore, ltree, similar_words, trigrams, unaccent, uuids
 lazy from mynode.sql.functions import log_positions
 lazy from mynode.sql.information import functions as information
+lazy from mynode.sql.replication import functions as replication
 lazy from mynode.sql.text_search import functions as text_search
 
 BUILT_IN: Final = "pg_catalog"
@@ -48,7 +49,13 @@ def installed(schemas: Container[str] | None = None) -> tuple[str, ...]:
 @cache
 def _by_owner() -> Mapping[str | None, Sequence[Function]]:
     return {
-        None: (*text_search.FUNCTIONS, *log_positions.FUNCTIONS, *MACADDR8_FUNCTIONS, *information.FUNCTIONS),
+        None: (
+            *text_search.FUNCTIONS,
+            *log_positions.FUNCTIONS,
+            *MACADDR8_FUNCTIONS,
+            *information.FUNCTIONS,
+            *replication.FUNCTIONS,
+        ),
         "citext": citext.FUNCTIONS,
         "fuzzystrmatch": similar_words.FUNCTIONS,
         "hstore": hstore.FUNCTIONS,

@@ -17,6 +17,7 @@ from mynode.base.pausing import wait_for
 from mynode.base.progress import CopyProgress, Progress
 from mynode.base.sql_errors import InsufficientPrivilegeError, NumericOutOfRangeError, SqlError
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import OPERATOR, READ_ALL_STATS, SIGNAL_BACKEND, identity, reached
 from mynode.sql.functions.function import Function
@@ -119,6 +120,9 @@ class SessionBackend(Protocol):
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of the cluster, or of one."""
+
+    def newest_view(self) -> ReadView | None:
+        """That of its node, if it has one."""
 
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Cancel a session's statement, or terminate the session. Returns whether there is such a session."""

@@ -395,10 +395,16 @@ class AlterTable(Frozen):
 
 
 class Truncate(Frozen):
-    """Deletes all rows of the tables. `restarts` contains sequences that start again, with the tables that use them."""
+    """Deletes all rows of the tables.
+
+    Attributes:
+        restarts: the sequences that start again, with the tables that use them.
+        options: 1 for CASCADE plus 2 for RESTART IDENTITY, as logical replication passes them on.
+    """
 
     tables: tuple[Table, ...]
     restarts: tuple[tuple[Sequence, tuple[Table, ...]], ...]
+    options: int = 0
 
 
 class CreateView(Frozen):

@@ -14,7 +14,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.definitions import Definition
 from mynode.relation.routines import Parameter, Routine, Trigger
-from mynode.relation.schema import Check, Column, Index, Partitioning, Table, UserType, View
+from mynode.relation.schema import Check, Column, Index, Partitioning, Published, Table, UserType, View
 from mynode.sql.binding.binder import check_condition
 from mynode.sql.binding.bound_trees import binding, loaded
 from mynode.sql.binding.domains import domain_scope
@@ -60,7 +60,7 @@ def binder_of(definition: Definition, catalog: Catalog) -> Callable[[Any], objec
             return lambda tree: bind_check(tree, table, row, ids)
         case Trigger():
             return partial(bind_when, table)
-        case Index(condition=definition.text):
+        case Index(condition=definition.text) | Published():
             return lambda tree: bind_index_condition(tree, table, row)
     return lambda tree: bind_index_expression(tree, table, row)
 
@@ -76,7 +76,9 @@ def table_of(definition: Definition) -> Table | None:
 
 def is_in_utc(definition: Definition) -> bool:
     """Whether its results are stored, so that it must not see the session's time zone."""
-    return isinstance(definition.part, (Index, Partitioning)) or bool(getattr(definition.part, "generated", None))
+    return isinstance(definition.part, (Index, Partitioning, Published)) or bool(
+        getattr(definition.part, "generated", None)
+    )
 
 
 def in_place(definition: Definition) -> AbstractContextManager[None]:

@@ -15,6 +15,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DependentObjectsError
 from mynode.relation.catalog import Catalog
 from mynode.relation.extensions import Added, Collation, Configuration, Dictionary, Extension
+from mynode.relation.publications import Publication
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Schema, Sequence, Table, UserType, View
 from mynode.sql.binding.names import TableNames
@@ -27,7 +28,7 @@ from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.parser import parse
 from mynode.values.types import range_within
 
-type _Owned = Table | View | Sequence | Schema | Routine | UserType | Added
+type _Owned = Table | View | Sequence | Schema | Routine | UserType | Added | Publication
 type _Name = tuple[str, str, str, int]
 """The kind of an object, its schema, its name, and the id of a routine."""
 
@@ -68,6 +69,8 @@ def drop_owned(roles: Container[int], context: ExecutionContext, *, cascade: boo
 
 def _objects(catalog: Catalog) -> Iterator[tuple[_Name, _Owned]]:
     """All objects, except those that are only parts of others."""
+    for publication in catalog.publications:
+        yield ("publication", "", publication.name, 0), publication
     for relation in catalog.relations():
         if not isinstance(relation, Sequence) or relation.belongs_to is None:
             yield (kind_of(relation), relation.schema, relation.name, 0), relation
@@ -95,7 +98,7 @@ def _has_lost(old: _Owned, new: _Owned | None, before: dict[_Name, _Owned], owne
 
 
 def _parts(table: Table) -> Table:
-    return replace(table, referenced_by=(), partitioning=None)
+    return replace(table, referenced_by=(), partitioning=None, published=())
 
 
 def _run(text: str, context: ExecutionContext) -> None:

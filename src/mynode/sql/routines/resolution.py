@@ -226,8 +226,12 @@ def _spread(node: ast.FunctionCall, arguments: Sequence[Expression], calls: Type
             elements = [element for part in with_pauses(elements) for element in part]
         return None if plain.strict and None in elements else plain.implementation(*values[:-1], *elements)
 
+    def spread_rows(*values: Any) -> Iterable[Value]:
+        return plain.rows(*values[:-1], *(values[-1] or ())) if plain.rows else ()
+
     parameters = (*plain.parameters_for(len(arguments))[:-1], array.type)
     new = replace(plain, parameters=parameters, implementation=spread, inline=None, variadic=False, nullable=True)
+    new = replace(new, rows=spread_rows) if plain.rows else new
     return Call(catalog.derived.setdefault((_spread, plain, parameters), new), (*call.arguments[:-1], array))
 
 

@@ -28,6 +28,7 @@ from mynode.relation.constraint_names import default_names
 from mynode.relation.definitions import KEY, READ, Use
 from mynode.relation.dependencies import dependents_on
 from mynode.relation.names import RelationKey
+from mynode.relation.publications import identity_columns
 from mynode.relation.references import can_refer, has_referenced_key
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.schema import (
@@ -87,6 +88,7 @@ from mynode.sql.syntax import ast
 lazy from mynode.sql import cascade as dependents
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.ranges import api as ranges
+lazy from mynode.sql.replication import api as replication
 
 _OF_MATERIALIZED: Final = (ast.RenameTable, ast.SetSchema, ast.RenameColumn, ast.SetColumnOption)
 
@@ -300,6 +302,8 @@ class _Alteration:
                 self._table = replace(self._table, forces_row_security=action.is_on)
             case ast.SetRowSecurity():
                 self._table = replace(self._table, has_row_security=action.is_on)
+            case ast.SetReplicaIdentity():
+                self._table = replication.with_identity(self._table, action)
             case ast.DropConstraint():
                 self._drop_constraint(action)
             case ast.RenameColumn():
@@ -473,6 +477,8 @@ class _Alteration:
             raise InvalidTableDefinitionError(
                 f'column "{column.name}" is in a primary key', position=action.column.position
             )
+        elif self._table.replica_identity == "i" and ordinal in identity_columns(self._table):
+            raise InvalidTableDefinitionError(f'column "{column.name}" is in index used as replica identity')
         else:
             self._refuse_identity(column, action.column)
             self._change_column(ordinal, column.with_not_null(None))

@@ -52,6 +52,7 @@ lazy from mynode.sql.large_objects import api as large_objects
 lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.policies import api as policies
+lazy from mynode.sql.replication import api as replication
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.subscriptions import api as subscriptions
 lazy from mynode.upgrade import definitions as older_definitions
@@ -108,6 +109,8 @@ class Planner:
                 return policies.plan_statement(text)
             case ast.SubscriptionStatement(text):
                 return subscriptions.plan_statement(text, self._parameters)
+            case ast.PublicationStatement(text):
+                return replication.plan_statement(text)
             case ast.MaterializedStatement(text):
                 return materialized.plan_statement(text)
             case ast.QueryOfMaterialized(name):

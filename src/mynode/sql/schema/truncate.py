@@ -50,5 +50,7 @@ def plan_truncate(statement: ast.Truncate, tables: TableNames) -> plan.Truncate:
             tables.notices.append(Notice(f'truncate cascades to table "{child.name}"'))
     restarts = tables.catalog.owned_by(truncated) if statement.restart_identity else ()
     return plan.Truncate(
-        tuple(truncated.values()), tuple((argument, tuple(tables.catalog.users(argument))) for argument in restarts)
+        tuple(truncated.values()),
+        tuple((argument, tuple(tables.catalog.users(argument))) for argument in restarts),
+        statement.cascade + 2 * statement.restart_identity,
     )

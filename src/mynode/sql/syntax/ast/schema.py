@@ -351,6 +351,14 @@ class SetRowSecurity(Located):
     position: int
 
 
+class SetReplicaIdentity(Located):
+    """`REPLICA IDENTITY {DEFAULT | FULL | NOTHING | USING INDEX index}`. `kind` is `d`, `f`, `n` or `i`."""
+
+    kind: str
+    index: Identifier | None
+    position: int
+
+
 class AddColumn(Located):
     """`ADD [COLUMN] [IF NOT EXISTS] column`, with the constraints in its definition."""
 
@@ -558,6 +566,7 @@ TableAlteration: TypeAlias = (
     | ValidateConstraint
     | SetColumnOption
     | SetRowSecurity
+    | SetReplicaIdentity
     | DropConstraint
     | RenameColumn
     | RenameConstraint

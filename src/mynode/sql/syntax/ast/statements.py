@@ -91,6 +91,13 @@ class MaterializedStatement(Located):
     position: int
 
 
+class PublicationStatement(Located):
+    """A statement about a publication. `mynode.sql.replication` parses its text."""
+
+    text: str
+    position: int
+
+
 class PolicyStatement(Located):
     """A statement about a policy. `mynode.sql.policies` parses its text."""
 
@@ -423,6 +430,7 @@ Statement: TypeAlias = (
     | MaterializedStatement
     | PolicyStatement
     | SubscriptionStatement
+    | PublicationStatement
     | QueryOfMaterialized
     | LockTable
     | AccessChange

@@ -25,6 +25,7 @@ from mynode.sql.syntax.parser.refused import (
     AboutExtensions,
     AboutMaterialized,
     AboutPolicies,
+    AboutPublications,
     AboutRoutines,
     AboutSubscriptions,
     WithoutEffect,
@@ -66,6 +67,8 @@ def _parse(text: str, *, is_stored: bool) -> ast.Statement:
         return ast.ExtensionStatement(text, 1)
     except AboutMaterialized:
         return ast.MaterializedStatement(text, 1)
+    except AboutPublications:
+        return ast.PublicationStatement(text, 1)
     except AboutPolicies:
         return ast.PolicyStatement(text, 1)
     except AboutSubscriptions:

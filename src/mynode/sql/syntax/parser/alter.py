@@ -51,11 +51,11 @@ from mynode.sql.syntax.tokens import END, INTEGER
 _NAME: Final = r'(?:\w+|"[^"]+")'
 _WITHOUT_EFFECT: Final = re.compile(
     rf"(?:SET\s+(?:WITHOUT\s+(?:OIDS|CLUSTER)|TABLESPACE\s+pg_default|ACCESS\s+METHOD\s+(?:heap|DEFAULT))"
-    rf"|CLUSTER\s+ON\s+{_NAME}"
-    rf"|REPLICA\s+IDENTITY\s+(?:DEFAULT|FULL|NOTHING|USING\s+INDEX\s+{_NAME}))\s*(?:[,;]|--|$)",
+    rf"|CLUSTER\s+ON\s+{_NAME})"
+    r"\s*(?:[,;]|--|$)",
     re.IGNORECASE,
 )
-"""Actions that concern only PostgreSQL's storage and its logical replication."""
+"""Actions that concern only PostgreSQL's storage."""
 _USING_INDEX: Final = re.compile(rf"(?:CONSTRAINT\s+{_NAME}\s*)?(?:UNIQUE|PRIMARY\s+KEY)\s+USING\b", re.IGNORECASE)
 
 _LATER_ACTIONS: Final = (
@@ -64,7 +64,6 @@ _LATER_ACTIONS: Final = (
     "enable",
     "force",
     "owner",
-    "replica",
     "reset",
     "set",
 )
@@ -234,6 +233,14 @@ def _parse_alteration(cursor: Cursor, table: ast.TableName) -> list[ast.TableAlt
         for each in ("ROW", "LEVEL", "SECURITY"):
             cursor.expect_word(each)
         return [ast.SetRowSecurity(word == "FORCE", is_on and word != "DISABLE", position)]
+    if cursor.token.value == "replica":
+        cursor.advance()
+        cursor.expect_word("IDENTITY")
+        if (word := cursor.expect_word("DEFAULT", "FULL", "NOTHING", "USING")) != "USING":
+            return [ast.SetReplicaIdentity(word[0].lower(), None, position)]
+        cursor.expect_word("INDEX")
+        index = cursor.name("an index name")
+        return [ast.SetReplicaIdentity("i", ast.Identifier(index.value, index.position), position)]
     if cursor.token.value in ("inherit", "no"):
         raise cursor.unsupported(*REFUSED["INHERITS"])
     if cursor.token.value in _LATER_ACTIONS:

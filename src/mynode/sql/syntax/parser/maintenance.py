@@ -12,6 +12,7 @@ from mynode.sql.syntax.parser.refused import (
     AboutExtensions,
     AboutMaterialized,
     AboutPolicies,
+    AboutPublications,
     AboutRoutines,
     WithoutEffect,
 )
@@ -36,6 +37,8 @@ def parse_comment(cursor: Cursor) -> ast.CommentOn | ast.CommentOnRole | ast.Com
         raise AboutExtensions
     if cursor.token.value == "materialized":
         raise AboutMaterialized
+    if cursor.token.value == "publication":
+        raise AboutPublications
     if cursor.token.value == "policy":
         raise AboutPolicies
     if cursor.token.value == "statistics":  # CREATE STATISTICS has no effect either.

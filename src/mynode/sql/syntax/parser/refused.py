@@ -88,6 +88,10 @@ class AboutSubscriptions(Exception):
     """The same for an `ast.SubscriptionStatement`."""
 
 
+class AboutPublications(Exception):
+    """The same for an `ast.PublicationStatement`."""
+
+
 class WithoutEffect(Exception):
     """Ends the parsing of a statement that has nothing to do here. Its argument is the command tag."""
 
@@ -120,6 +124,8 @@ def refuse(cursor: Cursor, before: str = "") -> None:
         raise AboutExtensions
     if words in ("CREATE MATERIALIZED", "REFRESH"):
         raise AboutMaterialized
+    if words == "CREATE PUBLICATION":
+        raise AboutPublications
     if words == "CREATE POLICY":
         raise AboutPolicies
     if words == "CREATE SUBSCRIPTION":

@@ -20,8 +20,8 @@ _SWITCHES: Final = {
     "inherit": "inherits",
     "login": "can_login",
     "bypassrls": "bypasses_policies",
+    "replication": "replicates",
 }
-_WITHOUT_EFFECT: Final = frozenset({"replication", "noreplication"})
 _OF_MEMBERSHIPS: Final = {"ADMIN": "is_admin", "INHERIT": "inherits", "SET": "may_set"}
 _PLURALS: Final = {"tables": "TABLE", "sequences": "SEQUENCE", "schemas": "SCHEMA", "databases": "DATABASE"}
 _KINDS: Final = frozenset(_PLURALS.values())
@@ -105,8 +105,6 @@ def _parse_options(
         if switch is not None:
             cursor.advance()
             options[switch] = is_on
-        elif word in _WITHOUT_EFFECT:
-            cursor.advance()
         elif word in ("encrypted", "password"):
             if cursor.advance().value == "encrypted":
                 cursor.expect_word("PASSWORD")

@@ -1,0 +1,300 @@
+"""Reads the commits of the journal (`mvcc.journal`) as transactions that have changed the rows of one database.
+
+Rows are read with the catalog as their commit has left it. With a statement log (`mvcc.statement_log`), the changes
+come statement by statement. Without one they are the net effect of the commit. `row_changes` orders them either way.
+
+TRUNCATE and rewrites write no rows under the table's id, but give it a new one:
+
+| the log says that the new id is | the consumer gets                                                              |
+|---------------------------------|--------------------------------------------------------------------------------|
+| truncated                       | a `Truncation` before all other changes, and the rows under the new id         |
+| rewritten, and nothing else     | nothing, as from PostgreSQL: the consumer alters its own table                 |
+| neither                         | the differences by primary key; without a common key, as if it were truncated  |
+
+Invariant: a transaction and each of its changes have the same positions whenever they are read with the same tables.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from typing import Final, NamedTuple
+
+from mynode.base.ids import Version
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import InvalidCatalogNameError
+from mynode.mvcc import keyspace
+from mynode.mvcc.chunks import WriteChunk, within
+from mynode.mvcc.history import NUMBER_BYTES, historic_view
+from mynode.mvcc.journal import POSITIONS_PER_TRANSACTION, POSITIONS_PER_WRITE, ChangeReader, Commit
+from mynode.mvcc.keyspace import INDEXES, ROWS, TABLE_BYTES, DatabaseId, after_prefix, note_key, row_of_note
+from mynode.mvcc.row_versions import NEW, id_of, noted_origin
+from mynode.mvcc.slots import Position
+from mynode.mvcc.statement_log import Logged, Statement, decode_log
+from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
+from mynode.relation.catalog import Catalog
+from mynode.relation.database_names import database_ids
+from mynode.relation.keys import row_prefix
+from mynode.relation.names import is_temporary
+from mynode.relation.publications import identity_key
+from mynode.relation.row_changes import RowChange, Writes, ordered_changes
+from mynode.relation.rows import TableRows, rows_in
+from mynode.relation.schema import Table
+
+_NO_LOG: Final = Logged()
+
+
+class Truncation(NamedTuple):
+    """Tables that were emptied together. `options` are those of `plan.Truncate`."""
+
+    tables: Sequence[Table]
+    options: int
+
+
+class ChangedTransaction(NamedTuple):
+    """A committed transaction. Its changes must be read before those of the next one, or not at all.
+
+    Attributes:
+        start, end: the positions before and after it.
+        is_replicated: a subscription has written it.
+    """
+
+    start: Position
+    end: Position
+    id: int
+    time_ms: int
+    is_replicated: bool
+    changes: Iterator[RowChange | Truncation]
+
+
+def is_replicable(table: Table) -> bool:
+    """Whether its changes can be read. Those of temporary tables and materialized views cannot."""
+    return table.query is None and not is_temporary(table.schema)
+
+
+class TransactionReader:
+    """Takes the commits after `version`, one after another. It can pause, and raises the errors of the journal.
+
+    Args:
+        is_wanted: whether the changes of a table in `catalog` are needed.
+        new_map: returns an empty map that can spill to a file.
+
+    Attributes:
+        catalog: as of the last commit.
+    """
+
+    def __init__(
+        self,
+        reader: ChangeReader,
+        database: DatabaseId,
+        version: Version,
+        is_wanted: Callable[[Table, Catalog], bool],
+        new_map: Callable[[], WriteSet],
+    ) -> None:
+        self._reader = reader
+        self._database = database
+        self._is_wanted = is_wanted
+        self._new_map = new_map
+        self._id_offset = reader.view(version).get(keyspace.ID_OFFSET)
+        self._wanted: dict[bytes, TableRows | None] = {}
+        self.catalog = self._load(version, version, None)
+
+    def _view(self, version: Version, after: Version, low: bytes, high: bytes) -> ReadView:
+        """A view in which this range is as it was at the version."""
+        view = self._reader.view(after, with_history=True)
+        return historic_view(view, version) if view.newest_exceeds(low, high, version) else view
+
+    def _load(self, version: Version, after: Version, like: Catalog | None) -> Catalog:
+        view = self._view(version, after, keyspace.CATALOG, ROWS)
+        if self._database not in database_ids(view).values():
+            raise InvalidCatalogNameError("the database of the replication slot was dropped")
+        catalog = Catalog.load(view, self._database, like=like)
+        self._tables = {row_prefix(each.id): each for each in catalog.tables.values() if is_replicable(each)}
+        self._wanted.clear()
+        return catalog
+
+    def _rows(self, prefix: bytes) -> TableRows | None:
+        if prefix not in self._wanted:
+            table = self._tables.get(prefix)
+            is_wanted = table is not None and self._is_wanted(table, self.catalog)
+            self._wanted[prefix] = rows_in(self.catalog, table) if table and is_wanted else None
+        return self._wanted[prefix]
+
+    def transactions(self, commit: Commit) -> Iterator[ChangedTransaction]:
+        """The transactions of the next commit."""
+        log = decode_log(found[0]) if (found := commit.find(keyspace.STATEMENTS)) and found[0] else _NO_LOG
+        renewed: dict[bytes, Table] = {}
+        if next(commit.chunks(keyspace.CATALOG, ROWS), None):
+            before = {table.oid: table for table in self._tables.values()}
+            self.catalog = self._load(commit.version, commit.version - 1, self.catalog)
+            renewed = {
+                prefix: old
+                for prefix, table in self._tables.items()
+                if (old := before.get(table.oid, table)).id != table.id and self._rows(prefix)
+            }
+        number, start = log.taken_id or id_of(commit.version, self._id_offset), commit.start
+        logged = log.transactions(lambda key: (commit.find(key) or (None,))[0])
+        if len(logged) > 1:
+            statements = _Statements(commit)
+            for each in logged:
+                size = POSITIONS_PER_TRANSACTION + POSITIONS_PER_WRITE * sum(map(len, each))
+                end = commit.end if each is logged[-1] else start + size
+                is_replicated = any(key[:1] == keyspace.SUBSCRIBED for writes in each for key in writes)
+                changes = self._of_statements(statements.take(each), {})
+                yield ChangedTransaction(start, end, number, commit.time_ms, is_replicated, changes)
+                start = end
+            return
+        is_replicated = any(commit.chunks(keyspace.SUBSCRIBED, after_prefix(keyspace.SUBSCRIBED)))
+        changes = self._of_commit(commit, log, logged, renewed)
+        yield ChangedTransaction(start, commit.end, number, commit.time_ms, is_replicated, changes)
+
+    def _of_commit(
+        self, commit: Commit, log: Logged, logged: Sequence[Sequence[Statement]], renewed: Mapping[bytes, Table]
+    ) -> Iterator[RowChange | Truncation]:
+        emptied, compared, skipped = list[bytes](), list[bytes](), dict[bytes, Table]()
+        for prefix, old in renewed.items():
+            if prefix in log.truncated or not (prefix in log.rewritten or _has_same_key(old, self._tables[prefix])):
+                emptied.append(prefix)
+            else:
+                skipped[prefix] = old
+                compared += [] if prefix in log.rewritten else [prefix]
+        if emptied:
+            options = min(log.truncated.get(prefix, 0) for prefix in emptied)
+            yield Truncation([self._tables[prefix] for prefix in emptied], options)
+        for prefix in compared:
+            yield from self._differences(commit, renewed[prefix], rows_in(self.catalog, self._tables[prefix]))
+        yield from self._of_statements(_Statements(commit).take(logged[0]) if logged else [commit], skipped)
+
+    def _of_statements(self, statements: Iterable[Writes], skipped: Mapping[bytes, Table]) -> Iterator[RowChange]:
+        for writes in statements:
+            pause_if_due()
+            if type(writes) is _Statement and (key := writes.only_row) is not None:
+                rows = self._rows(key[:TABLE_BYTES])
+                if rows is not None and rows.low not in skipped:
+                    change = RowChange(rows, writes.replaced(key), writes.written[key])
+                    yield from [change] if change.old or change.new else ()
+                continue
+            tables = [rows for prefix in _tables_in(writes) if prefix not in skipped and (rows := self._rows(prefix))]
+            if tables:
+                yield from ordered_changes(writes, tables, self.catalog, self._new_map)
+
+    def _differences(self, commit: Commit, old: Table, rows: TableRows) -> Iterator[RowChange]:
+        """First the rows that are gone, or whose unique values change. Then those that are new or have changed."""
+        low, version = row_prefix(old.id), commit.version - 1
+        unique = sorted({ordinal for each in rows.indexes if each.index.is_unique for ordinal in each.inputs})
+        old_rows = TableRows(old)
+        slots = {column.slot: ordinal for ordinal, column in enumerate(old.columns)}
+
+        def differs(before: bytes, after: bytes, ordinals: Iterable[int]) -> bool:
+            was, now, columns = old_rows.decode(before), rows.decode(after), rows.table.columns
+            return any(
+                columns[at].slot not in slots or repr(was[slots[columns[at].slot]]) != repr(now[at]) for at in ordinals
+            )
+
+        start = low
+        while leaf := next((each for each in self._old_rows(version, start, after_prefix(low)) if each[0]), None):
+            for key, before in zip(*leaf, strict=True):
+                pause_if_due()
+                after = (commit.find(rows.low + key[TABLE_BYTES:]) or (None,))[0]
+                if after is None or (unique and differs(before, after, unique)):
+                    yield RowChange(rows, before, None)
+            start = leaf[0][-1] + b"\0"
+        for keys, values in commit.chunks(rows.low, rows.high):
+            view = self._view(version, version, low, after_prefix(low))
+            befores = [
+                view.get(low + key[TABLE_BYTES:]) if value else None for key, value in zip(keys, values, strict=True)
+            ]
+            del view
+            for was, after in zip(befores, values, strict=True):
+                pause_if_due()
+                if after is not None and (was is None or (unique and differs(was, after, unique))):
+                    yield RowChange(rows, None, after)
+                elif after is not None and was is not None and differs(was, after, range(len(rows.table.columns))):
+                    yield RowChange(rows, after, after)  # Its key is the same, and nothing else of the old row is sent.
+
+    def _old_rows(self, version: Version, low: bytes, high: bytes) -> Iterator[tuple[list[bytes], list[bytes]]]:
+        return self._view(version, version, low, high).scan_leaves(low, high)
+
+
+def _has_same_key(old: Table, new: Table) -> bool:
+    """Whether a consumer finds the rows of both by the same primary key."""
+
+    def key_of(table: Table) -> list[object]:
+        if (key := table.primary_key) is None or identity_key(table) is not key:
+            return []
+        return [(table.columns[ordinal].slot, table.columns[ordinal].type.category) for ordinal in key.columns]
+
+    return bool(key_of(old)) and key_of(old) == key_of(new)
+
+
+def _tables_in(writes: Writes) -> Iterator[bytes]:
+    low = ROWS
+    while chunk := next(writes.chunks(low, INDEXES), None):
+        yield (prefix := chunk[0][0][:TABLE_BYTES])
+        low = after_prefix(prefix)
+
+
+class _Statement:
+    """The `Writes` of a logged statement.
+
+    Attributes:
+        only_row: the key of its row, if it has written just one and has not replaced it by another.
+    """
+
+    __slots__ = ("_chunk", "_commit", "_earlier", "only_row", "written")
+
+    def __init__(self, commit: Commit, written: Statement, earlier: Statement) -> None:
+        self._commit, self.written, self._earlier = commit, written, earlier
+        rows = [key for key in written if key < INDEXES]
+        self.only_row = rows[0] if len(rows) == 1 and note_key(rows[0]) not in written else None
+        self._chunk: WriteChunk | None = None
+
+    def chunks(self, low: bytes, high: bytes) -> Iterator[WriteChunk]:
+        if self._chunk is None:
+            keys = sorted(self.written)
+            self._chunk = keys, list(map(self.written.__getitem__, keys))
+        found = within(self._chunk, low, high)
+        return iter([found] if found[0] else ())
+
+    def find(self, key: bytes) -> tuple[bytes | None] | None:
+        return (self.written[key],) if key in self.written else None
+
+    def replaced(self, key: bytes) -> bytes | None:
+        return self._earlier[key] if key in self._earlier else self._commit.replaced(key)
+
+
+class _Statements:
+    """Follows the logged statements of a commit.
+
+    A note names the key that a row had before the transaction. Here it is made to name the key before its statement.
+    """
+
+    def __init__(self, commit: Commit) -> None:
+        self._commit = commit
+        self._values: Statement = {}
+        self._origins: dict[bytes, bytes] = {}
+        """The origin of the rows that have one, by their present keys."""
+
+    def take(self, statements: Iterable[Statement]) -> list[_Statement]:
+        """The next ones."""
+        found = []
+        for written in statements:
+            earlier = {key: self._values[key] for key in written.keys() & self._values.keys()}
+            self._values |= written
+            self._follow_rows(written)
+            found.append(_Statement(self._commit, written, earlier))
+        return found
+
+    def _follow_rows(self, written: Statement) -> None:
+        if not (notes := list(filter(keyspace.is_note, written))):
+            return
+        before = {self._origins[key]: key for key in written.keys() & self._origins.keys()}
+        for note in notes:
+            key = row_of_note(note)
+            if written.get(key) is None:  # The row is deleted, or only gets the transaction's id.
+                if key in written:
+                    self._origins.pop(key, None)
+                del written[note]
+                continue
+            origin = self._origins[key] = noted_origin(key, written[note])
+            written[note] = None if origin == NEW else bytes(NUMBER_BYTES) + before.get(origin, origin)

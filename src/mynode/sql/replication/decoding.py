@@ -1,0 +1,151 @@
+"""Turns the commits after a logical slot's position into the messages of its output plugin.
+
+Each change has a position of its own, because consumers such as Debezium resume in the middle of a transaction by it:
+
+    start     start + 1     start + 2 …     end - 1          end
+              BEGIN         the changes     the commit's LSN  COMMIT, and where the stream goes on
+
+Invariant: a consumer that asks for a position gets exactly the transactions that end after it, whole and in order.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterator
+from functools import lru_cache, partial
+from types import SimpleNamespace
+from typing import Final, NamedTuple
+
+from mynode.base.ids import Version
+from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import (
+    FeatureNotSupportedError,
+    InsufficientPrivilegeError,
+    PrerequisiteStateError,
+)
+from mynode.mvcc.journal import ChangeReader
+from mynode.mvcc.keyspace import DatabaseId
+from mynode.mvcc.slots import Position, Slot
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import WriteSet
+from mynode.relation.catalog import Catalog
+from mynode.relation.composites import OBJECT_NAMER
+from mynode.relation.roles import Role
+from mynode.relation.transaction_changes import ChangedTransaction, TransactionReader
+from mynode.sql.binding.names import use_types
+from mynode.sql.catalog.facts import CatalogFacts
+from mynode.sql.catalog.objects import objects_of
+from mynode.sql.functions.object_names import named_object
+from mynode.sql.plan.result import Notice
+from mynode.sql.replication.pgoutput_plugin import PgOutput
+from mynode.sql.replication.plugin import EncoderOf, Options, Plugin
+from mynode.sql.replication.text_plugin import TestDecoding
+
+PLUGINS: Final = ("pgoutput", "test_decoding")
+
+
+class Message(NamedTuple):
+    """What a consumer gets. One that only describes a table or a type has the position 0."""
+
+    position: Position
+    transaction: int
+    data: bytes
+
+
+def check_plugin(name: str) -> None:
+    """Raises `FeatureNotSupportedError` unless this is one of `PLUGINS`."""
+    if name not in PLUGINS:
+        raise FeatureNotSupportedError(f'the output plugin "{name}" is not supported', hint="Use pgoutput.")
+
+
+def check_may_replicate(role: Role | None, what: str = "use replication slots") -> None:
+    """Raises `InsufficientPrivilegeError` unless the role may read all changes."""
+    if role is None or not (role.is_superuser or role.replicates):
+        raise InsufficientPrivilegeError(
+            f"permission denied to {what}", detail=f"Only roles with the REPLICATION attribute may {what}."
+        )
+
+
+def check_readable(slot: Slot, database: DatabaseId) -> None:
+    """Raises `PrerequisiteStateError` unless this is a logical slot of the database."""
+    if slot.database is None:
+        raise PrerequisiteStateError("cannot use physical replication slot for logical decoding")
+    if slot.database != database:
+        raise PrerequisiteStateError(f'replication slot "{slot.name}" was not created in this database')
+
+
+class Decoder:
+    """Decodes the transactions of a slot that end after `position`. It can pause, and raises `MyNodeError`.
+
+    Its work changes context variables, such as those of `use_types`.
+
+    Args:
+        new_map: see `TransactionReader`.
+        binary, warn: see `PgOutput`.
+
+    Attributes:
+        version: the commits up to this one are decoded.
+        position: so are the transactions that end up to here. It moves when a COMMIT is returned.
+    """
+
+    def __init__(
+        self,
+        reader: ChangeReader,
+        slot: Slot,
+        position: Position,
+        options: Options,
+        *,
+        new_map: Callable[[], WriteSet],
+        binary: EncoderOf | None = None,
+        warn: Callable[[Notice], None] = lambda _: None,
+    ) -> None:
+        self._reader = reader
+        is_text = slot.plugin == "test_decoding"
+        self.plugin: Plugin = TestDecoding(options, self._facts) if is_text else PgOutput(options, binary, warn)
+        self.position = max(position, slot.position)
+        self.version = reader.version_before(self.position, slot.version)
+        self._transactions = TransactionReader(reader, slot.database or 0, self.version, self.plugin.wants, new_map)
+
+    def _facts(self, catalog: Catalog) -> CatalogFacts:
+        return CatalogFacts(objects_of(catalog), Transaction(self._reader.view(self.version), record_reads=False))
+
+    def messages(self, until: Version, end: Position) -> Iterator[Message]:
+        """Those of the next commits up to a version, but not of transactions that end after `end`.
+
+        Afterwards, `position` is `end`. So that must not be beyond the version.
+        """
+        catalog = None
+        for commit in self._reader.commits(self.version, until):
+            for transaction in self._transactions.transactions(commit):
+                if transaction.end > end:
+                    self.position = max(self.position, end)
+                    return
+                if catalog is not self._transactions.catalog:
+                    self._enter(catalog := self._transactions.catalog)
+                if transaction.end > self.position and not (transaction.is_replicated and self.plugin.skips_replicated):
+                    yield from self._messages_of(transaction, catalog)
+                self.position = max(self.position, transaction.end)
+            self.version = commit.version
+            pause_if_due()
+        self.version, self.position = max(self.version, until), max(self.position, end)
+
+    def _enter(self, catalog: Catalog) -> None:
+        use_types(catalog)
+        names = SimpleNamespace(facts=partial(self._facts, catalog))
+        OBJECT_NAMER.set(lru_cache(ROWS_PER_BATCH)(partial(named_object, names)))
+
+    def _messages_of(self, transaction: ChangedTransaction, catalog: Catalog) -> Iterator[Message]:
+        plugin, number, last = self.plugin, transaction.id, transaction.end - 1
+        has_begun = False
+        for position, change in enumerate(transaction.changes, transaction.start + 2):
+            if not (found := plugin.change(change, catalog)):
+                continue
+            if not has_begun:
+                has_begun = True
+                yield Message(transaction.start + 1, number, plugin.begin(transaction))
+            for data in found[:-1]:
+                yield Message(0, number, data)
+            yield Message(min(position, last), number, found[-1])
+        if has_begun:
+            self.position = transaction.end
+            yield Message(transaction.end, number, plugin.commit(transaction))
