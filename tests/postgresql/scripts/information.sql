@@ -123,3 +123,18 @@ reset role;
 do $$begin execute format('alter database %I owner to keeper', current_database()); end$$;
 select has_table_privilege('keeper', 't', 'select'), pg_has_role('keeper', 'pg_database_owner', 'member');
 --> [t|t]
+
+-- pgAdmin lists only databases with the oids of users' objects. PostgREST calls the function of a domain's cast itself.
+select oid >= 16384 from pg_database where datname = current_database();
+--> [t]
+create function shown(short) returns json return to_json('hidden'::text);
+create cast (short as json) with function shown(short) as implicit;
+select castsource::regtype, castfunc::regproc from pg_cast where casttarget = 'json'::regtype and castcontext = 'i';
+--> [short|shown]
+select '1'::short::json, '1'::varchar::json, null::anyarray;
+--> [1|1|NULL]
+create function first_of(anyarray) returns anyelement language sql as 'select $1[1]';
+select first_of(array[1, 2]) + 1;
+--> [2]
+select regexp_replace(pg_get_ruledef(oid) || pg_get_ruledef(oid, true), '\s+', ' ', 'g') from pg_rewrite where ev_class = 'w'::regclass;
+--> [CREATE RULE "_RETURN" AS ON SELECT TO public.w DO INSTEAD SELECT id FROM v;CREATE RULE "_RETURN" AS ON SELECT TO w DO INSTEAD SELECT id FROM v;]

@@ -55,12 +55,14 @@ from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast, other_databases
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.types import (
+    ANY_ARRAY,
     EXTENSION_TYPES,
     INTEGER,
     NAME,
     RECORD,
     RECORD_ARRAY,
     TEXT,
+    TEXT_ARRAY,
     TYPE_KEYWORDS,
     TYPE_NAMES,
     UNKNOWN,
@@ -89,6 +91,7 @@ _WRITING: Final = (INSERT, UPDATE, DELETE, TRUNCATE)
 
 STAND_INS: Final = {
     "aclitem": TEXT,
+    "anyarray": TEXT_ARRAY,
     "pg_node_tree": TEXT,
     "unknown": TEXT,
     "sql_identifier": NAME,
@@ -437,8 +440,8 @@ def undefined_type(name: str, position: int) -> UndefinedTypeError:
 def resolve_column_type(name: ast.TypeName) -> SqlType:
     """The named type, for use in a column. Raises `FeatureNotSupportedError` for types that only results can have."""
     found = resolve_type(name)
-    if name.name == "unknown" and schema_of_type(name) is None:
-        found = UNKNOWN
+    if name.name in ("unknown", "anyarray") and schema_of_type(name) is None:
+        found = UNKNOWN if name.name == "unknown" else ANY_ARRAY
     if not is_stored(found):
         raise FeatureNotSupportedError(f"columns of type {found} are not supported", position=name.position)
     return found

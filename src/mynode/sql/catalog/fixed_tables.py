@@ -316,7 +316,12 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "oid spcname spcowner", always((DEFAULT_TABLESPACE, "pg_default", OWNER), (1664, "pg_global", OWNER))
     ),
     "pg_catalog.pg_language": Filling(
-        "oid lanname lanowner",
-        always((12, "internal", OWNER), (13, "c", OWNER), (14, "sql", OWNER), (13_560, "plpgsql", OWNER)),
+        "oid lanname lanowner lanispl lanpltrusted",
+        always(
+            (12, "internal", OWNER, False, False),
+            (13, "c", OWNER, False, False),
+            (14, "sql", OWNER, False, True),
+            (13_560, "plpgsql", OWNER, True, True),
+        ),
     ),
 }

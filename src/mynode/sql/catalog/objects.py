@@ -42,7 +42,8 @@ FIRST_ID: Final = FIRST_OID
 _MOST_PARTS: Final = 32
 
 _PUBLIC_OID: Final = 2_200
-FIRST_DATABASE_OID: Final = 5
+FIRST_DATABASE_OID: Final = FIRST_OID
+"""pgAdmin hides the databases with lower oids."""
 SYSTEM_SCHEMAS: Final = {PG_CATALOG: 11, INFORMATION_SCHEMA: 13_207}
 """The oids of the schemas that every database has, apart from `public`."""
 

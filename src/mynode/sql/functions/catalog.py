@@ -27,6 +27,7 @@ from mynode.values.types import (
     OID,
     OIDVECTOR,
     REGCLASS,
+    REGNAMESPACE,
     TEXT,
     TEXT_ARRAY,
     ObjectId,
@@ -210,6 +211,20 @@ def _view(context: CatalogContext, view: int | str, pretty: bool | int = False) 
     facts = context.facts()
     oid = relation_named(context, view) if isinstance(view, str) else view
     return facts.view_definition(oid, pretty=pretty is not False)
+
+
+def _rule(context: CatalogContext, oid: int, pretty: bool = False) -> str | None:
+    """The only rules are those that hold the queries of views."""
+    facts = context.facts()
+    for (view,) in facts.system_rows("pg_rewrite", "ev_class", oid):
+        number = int(str(view))
+        name = facts.name_of(REGCLASS, number)
+        if facts.is_visible(number) and not pretty:
+            ((schema,),) = facts.system_rows("pg_class", "relnamespace", number)
+            name = f"{facts.name_of(REGNAMESPACE, int(str(schema)))}.{name}"
+        query = facts.view_definition(number, pretty=pretty)
+        return f'CREATE RULE "_RETURN" AS\n    ON SELECT TO {name} DO INSTEAD {query}'
+    return None
 
 
 def relation_named(context: CatalogContext, name: str) -> int:
@@ -411,7 +426,7 @@ CATALOG: Final = (
     _asking("shobj_description", (OID, TEXT), TEXT, _shared_comment),
     _asking("acldefault", (CHAR_BYTE, OID), TEXT_ARRAY, _default_access),
     _asking("pg_get_userbyid", (OID,), NAME, _role_name),
-    *(Function("pg_get_ruledef", (OID, *more), TEXT, _nothing, nullable=True) for more in ((), (BOOLEAN,))),
+    *(_asking("pg_get_ruledef", (OID, *more), TEXT, _rule) for more in ((), (BOOLEAN,))),
     _asking("pg_get_function_sqlbody", (OID,), TEXT, _about_function("function_sqlbody")),
     *(
         Function(f"pg_get_{what}", (OID,), TEXT, _nothing, nullable=True)

@@ -28,6 +28,7 @@ from mynode.sql.catalog.fixed_tables import built_in_oid
 from mynode.sql.catalog.objects import FIRST_ID, CatalogObjects
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.registry import resolve_function
+from mynode.sql.plan.result import Notice
 from mynode.sql.routines import texts
 from mynode.sql.routines.built_ins import searched
 from mynode.sql.routines.data_types import POLYMORPHIC, reference_to, referenced_type, user_type
@@ -229,7 +230,7 @@ def _created(statement: OperatorChange, tables: TableNames) -> Routine:
         draft = replace(draft, schema=tables.schema_for(statement.name), owner=current_role(catalog).id)
     else:
         _check_owns_type(draft, catalog)
-        _check_cast(draft, catalog)
+        _check_cast(draft, tables)
         if statement.is_binary and not {CITEXT, *TEXTS}.issuperset(cast_types(draft, catalog)):
             raise FeatureNotSupportedError(
                 "casts WITHOUT FUNCTION are supported only between texts", hint="Use WITH INOUT or WITH FUNCTION."
@@ -254,10 +255,17 @@ def _any_schema(catalog: Catalog) -> str:
     return PUBLIC if PUBLIC in lasting else min(lasting)
 
 
-def _check_cast(cast: Routine, catalog: Catalog) -> None:
+def _check_cast(cast: Routine, tables: TableNames) -> None:
+    catalog = tables.catalog
     source, target = (referenced_type(each, catalog) for each in (cast.signature[0], cast.result))
-    if source.domain or target.domain or not {cast.signature[0], cast.result}.isdisjoint(POLYMORPHIC):
-        raise FeatureNotSupportedError("casts of domains and of pseudo-types are not supported")
+    if not {cast.signature[0], cast.result}.isdisjoint(POLYMORPHIC):
+        raise FeatureNotSupportedError("casts of pseudo-types are not supported")
+    if (source.domain or target.domain) and cast.signature[0] != cast.result:
+        side = "source" if source.domain else "target"
+        tables.notices.append(
+            Notice(f"cast will be ignored because the {side} data type is a domain", "42809", "WARNING")
+        )
+        return
     if source.type is target.type:
         raise InvalidObjectDefinitionError("source data type and target data type are the same")
     is_through_text = (source.type in TEXTS) != (target.type in TEXTS)

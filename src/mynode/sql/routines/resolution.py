@@ -84,6 +84,7 @@ from mynode.values.types import (
     TEXT_ARRAY,
     TEXTS,
     UNKNOWN,
+    VOID,
     Category,
     Row,
     SqlType,
@@ -359,8 +360,12 @@ def has_implicit_cast(source: SqlType, target: SqlType, catalog: Catalog) -> boo
 
 
 def cast_types(cast: Routine, catalog: Catalog) -> tuple[SqlType, SqlType]:
-    """The source and the target of a cast."""
-    return referenced_type(cast.signature[0], catalog).type, referenced_type(cast.result, catalog).type
+    """The source and the target of a cast. As in PostgreSQL, a cast of a domain applies to no value.
+
+    PostgREST finds such casts in `pg_cast`, and calls their functions itself.
+    """
+    source, target = (referenced_type(each, catalog) for each in (cast.signature[0], cast.result))
+    return (VOID, VOID) if source.domain or target.domain else (source.type, target.type)
 
 
 def _add_candidate(
