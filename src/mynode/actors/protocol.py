@@ -365,6 +365,12 @@ class Unlock(Frozen):
     releases: list[tuple[Release | Announce, bool]]
 
 
+class Orphaned(Frozen):
+    """A roaming session has ended here without its client's consent. Its locks stay until it can have moved."""
+
+    pid: int
+
+
 class LookAtLocks(Frozen):
     """From cluster_requests. The answer is `NotHere` unless this node has the cluster's lock table."""
 
@@ -415,6 +421,7 @@ class WakeUp(Frozen):
 LocksMessage: TypeAlias = (
     LockAsk
     | Unlock
+    | Orphaned
     | LookAtLocks
     | LocksFromPeer
     | OfferProposals

@@ -283,6 +283,7 @@ class RpcFrontActor:
         while slot.waiting:
             self._refuse(slot.connection, slot.waiting.popleft(), why)
         slot.is_closed = True
+        slot.session.detach()
         self._batches.interrupt(slot, Reason.STOP)
         self._startable.append(slot)
 

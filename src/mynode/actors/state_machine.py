@@ -68,6 +68,7 @@ class StateMachineActor:
         self._newest = newest
         self._tracer = tracer
         self._listeners = listeners or Listeners()
+        self._listeners.begin_at(machine.applied_index)
         self._hurry = hurry
         self._space = space
         self._inbox = inbox
@@ -113,6 +114,7 @@ class StateMachineActor:
                     "a snapshot is newer than the state that it replaces",
                 )
                 self._machine = machine
+                self._listeners.begin_at(machine.applied_index)
                 self._listeners.end_all("the node fell behind, and has caught up from a snapshot")
                 self._newest.show(machine.view())
                 done.set()
@@ -160,8 +162,9 @@ class StateMachineActor:
             if self._space is not None:
                 self._space.applied()
             self._tracer.reached(Point.APPLIED, part)
+            self._listeners.version = view.version
             if self._machine.notifications:  # before the outcomes, so that a sender has its own before its reply
-                self._listeners.deliver(self._machine.notifications.values())
+                self._listeners.deliver(self._machine.notifications)
             if self._proposers:
                 for entry, outcome in zip(part, outcomes, strict=True):
                     reply = self._proposers.pop(entry.index, None)

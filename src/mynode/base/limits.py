@@ -87,6 +87,14 @@ MAX_SESSION_STATE_BYTES: Final = 2 * MIB
 """A session's settings and prepared statements. They are sent with its next statement when it moves to another node."""
 MAX_NOTIFICATION_BYTES: Final = 7_999
 """The payload of a notification, as in PostgreSQL."""
+JOURNAL_BYTES: Final = 8 * MIB
+"""A client keeps so much of an open transaction for its replay. A larger one fails with 40001 if its node is lost."""
+ALL_JOURNALS_BYTES: Final = 128 * MIB
+"""The same for all sessions of a client or proxy."""
+MAX_CARRIED_LOCKS: Final = 256
+"""A session with more advisory locks cannot move to another node."""
+KEPT_NOTIFICATION_BYTES: Final = 4 * MIB
+"""The latest notifications, which a node keeps for listeners that come from other nodes."""
 MAX_UNREAD_NOTIFICATION_BYTES: Final = 32 * MIB
 """The notifications that may wait for a connection, or for the end of a transaction, when more arrive."""
 MAX_CHANNELS: Final = 10_000

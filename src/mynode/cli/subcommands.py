@@ -31,6 +31,7 @@ lazy from mynode.console.server import run_console
 lazy from mynode.inspect.check import run_check
 lazy from mynode.inspect.dump import run_dump
 lazy from mynode.inspect.repair import run_repair
+lazy from mynode.proxy.process import ProxyConfig, run_proxy_process
 lazy from mynode.shell.export import export as export_database
 lazy from mynode.shell.main import ShellOptions, run_shell
 lazy from mynode.verification.simulation.main import Focus, run_simulations
@@ -129,6 +130,34 @@ def _with_access(command: Callable[..., None]) -> Callable[..., None]:
     parameters = [each.replace(kind=Parameter.KEYWORD_ONLY) for each in signature.parameters.values()]
     vars(run)["__signature__"] = signature.replace(parameters=[*parameters, *options])
     return run
+
+
+@app.command()
+def proxy(
+    listen: Annotated[str, typer.Option(metavar="HOST:PORT", help="The address for PostgreSQL's clients.")],
+    nodes: Annotated[
+        list[str] | None, typer.Argument(metavar="HOST:PORT", help="Some of the cluster's nodes.", show_default=False)
+    ] = None,
+    cluster: Annotated[
+        list[str] | None,
+        typer.Option(metavar="DATABASE=HOST:PORT,…", help="Another cluster, for this database. Can be repeated."),
+    ] = None,
+    route: Annotated[
+        Literal["any", "leader", "followers", "replicas"],
+        typer.Option(help="Where sessions go, unless their client sets mynode.route."),
+    ] = "any",
+    patience: Annotated[float, typer.Option(help="How many seconds a statement waits for a majority.")] = 30,
+    ca: Annotated[Path | None, typer.Option(envvar="MYNODE_CA", help="The CA of the nodes' certificates.")] = None,
+    tls_cert: Annotated[Path | None, typer.Option(help="The certificate that clients see.")] = None,
+    tls_key: Annotated[Path | None, typer.Option(help="Its private key.")] = None,
+    insecure: Annotated[bool, typer.Option("--insecure", help="Let other machines connect without TLS.")] = False,
+    follow_stdin: Annotated[bool, typer.Option("--follow-stdin", help="Stop when standard input ends.")] = False,
+) -> None:
+    """Give PostgreSQL's clients one address, and connections that outlive a node."""
+    config = ProxyConfig.of(
+        listen, nodes or (), cluster or (), route, patience, ca, tls_cert, tls_key, insecure=insecure
+    )
+    run_proxy_process(config, follow_stdin=follow_stdin)
 
 
 @app.command()

@@ -4,13 +4,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable
-from typing import Final
+from typing import Final, Protocol
 
 import trio
 
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
-from mynode.base.ids import SessionId
+from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_APPEND_BYTES, MAX_SESSIONS
 from mynode.client.options import ClientOptions
@@ -20,10 +20,10 @@ from mynode.session.api import (
     CancelRequest,
     CloseRequest,
     KnownMembers,
-    SessionRequest,
     StatementReply,
     StatementRequest,
 )
+from mynode.session.relay import Ping, Pong, RelayReply, RelayRequest
 from mynode.session.signals import UNASKED, Signal, lost
 
 FRAME_BYTES: Final = MAX_APPEND_BYTES
@@ -31,6 +31,9 @@ FRAME_BYTES: Final = MAX_APPEND_BYTES
 REPLIES_AT_ONCE: Final = 32
 """After this many replies, let their sessions send the next statements, so that node and client work in parallel."""
 CLOSE_TIMEOUT_S: Final = 1.0
+PING_S: Final = 0.25
+UNREADY_PINGS: Final = 3
+"""After an election, the nodes do not all learn of the new leader at the same moment."""
 
 
 class Attempt:
@@ -100,6 +103,16 @@ class Attempt:
         return trio.lowlevel.Abort.SUCCEEDED
 
 
+class Follower(Protocol):
+    """A session that takes all messages about it; see `client.lasting`. Neither method may wait."""
+
+    def receive(self, message: RelayReply) -> None:
+        """A message has arrived."""
+
+    def lose(self, link: Link, why: MyNodeError) -> None:
+        """The link has failed."""
+
+
 class Link:
     """Sends waiting requests in shared frames, hands each reply to its attempt, and detects a dead node.
 
@@ -108,6 +121,13 @@ class Link:
         on_members: called with the node's news about the cluster's members.
         is_exclusive: the link serves one attempt with a large result. It reads the next frame only when the replies of
             the last one were taken, so that a slow reader slows the node down instead of filling its own memory.
+        is_better_elsewhere: whether another node is ready. It is asked while this one is not.
+
+    Attributes:
+        followers: they `post` their requests, and get their replies, instead of using attempts.
+        pong: the node's last one, if this is a relay.
+        version: the version in it.
+        heard_at, ready_at: when the node has last sent anything, and has last been ready.
 
     Invariants:
     - A session has at most one attempt here, and only replies with its sequence number reach it.
@@ -126,7 +146,15 @@ class Link:
         options: ClientOptions,
         on_members: Callable[[KnownMembers], None] = lambda _: None,
         is_exclusive: bool = False,
+        is_better_elsewhere: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._is_better_elsewhere = is_better_elsewhere
+        self.followers: dict[SessionId, Follower] = {}
+        self.pong: Pong | None = None
+        self.version: Version = 0
+        self.heard_at = self.ready_at = trio.current_time()
+        self._posted: list[RelayRequest] = []
+        self._greeted, self._followed = trio.Event(), trio.Event()
         self._stream = stream
         self._address = address
         self._probe = probe
@@ -161,6 +189,31 @@ class Link:
         self._work.set()
         self._owed.set()
         return attempt
+
+    @property
+    def is_ready(self) -> bool:
+        """Whether it is an open relay to a node that knows a leader."""
+        return self._failure is None and self.pong is not None and self.pong.is_ready
+
+    async def is_relay(self) -> bool:
+        """Wait for the node's first frame. Returns whether this is an open relay."""
+        if self.pong is None:
+            with trio.move_on_after(self._options.connect_timeout):
+                await self._greeted.wait()
+        return self._failure is None and self.pong is not None
+
+    def follow(self, session_id: SessionId, follower: Follower) -> None:
+        """Add a follower to this open relay."""
+        self.followers[session_id] = follower
+        self._followed.set()
+
+    def post(self, request: RelayRequest) -> None:
+        """Queue a message of a follower. If the link is broken, it is dropped."""
+        if self._failure is None:
+            if not self._posted:
+                self._work.set()
+                self._owed.set()
+            self._posted.append(request)
 
     def took_reply(self) -> None:
         """Tell an exclusive link that its reader took a reply."""
@@ -200,7 +253,12 @@ class Link:
         self._attempts.clear()
         self._unsent.clear()
         self._controls.clear()
+        self._posted.clear()
+        self._greeted.set()
         self._scope.cancel()
+        followers, self.followers = self.followers, {}
+        for follower in followers.values():
+            follower.lose(self, kind(reason))
 
     async def run(self) -> None:
         """Carry frames both ways until the link fails or this is cancelled; then close the stream."""
@@ -210,6 +268,7 @@ class Link:
                     nursery.start_soon(self._until_failure, self._send_frames)
                     nursery.start_soon(self._until_failure, self._receive_frames)
                     nursery.start_soon(self._until_failure, self._watch)
+                    nursery.start_soon(self._until_failure, self._ping)
         finally:
             self.fail(f"the connection to {self._address} was closed")
             with trio.move_on_after(CLOSE_TIMEOUT_S, shield=True):
@@ -244,10 +303,11 @@ class Link:
                 await self._stream.send(frame)
             self._work = trio.Event()
 
-    def _next_frame(self) -> list[SessionRequest]:
+    def _next_frame(self) -> list[RelayRequest]:
         """The waiting requests, up to a frame's size. A cancel request precedes its session's next statement."""
-        frame: list[SessionRequest] = [*self._controls]
+        frame: list[RelayRequest] = [*self._controls, *self._posted]
         self._controls.clear()
+        self._posted.clear()
         size = 0
         sent: list[SessionId] = []
         for session_id, attempt in self._unsent.items():
@@ -265,12 +325,23 @@ class Link:
         while True:
             replies = await self._stream.receive()
             self._frames_heard += 1
+            self.heard_at = trio.current_time()
             for number, reply in enumerate(replies):
                 if number and not number % REPLIES_AT_ONCE:
                     await trio.lowlevel.checkpoint()  # let the sessions run
                     await trio.lowlevel.checkpoint()  # let `_send_frames` run
                 if isinstance(reply, KnownMembers):
                     self._on_members(reply)
+                    continue
+                if isinstance(reply, Pong):
+                    self.pong, self.version = reply, reply.version
+                    self.ready_at = self.heard_at if reply.is_ready else self.ready_at
+                    self._greeted.set()
+                    continue
+                if (follower := self.followers.get(reply.session_id)) is not None:
+                    follower.receive(reply)
+                    continue
+                if not isinstance(reply, StatementReply):
                     continue
                 attempt = self._attempts.get(reply.session_id)
                 if reply.sequence == UNASKED:
@@ -299,13 +370,30 @@ class Link:
             self._taken = trio.Event()
             await self._taken.wait()
 
+    async def _ping(self) -> None:
+        """Break a relay if its node is not ready while another is, or for as long as statements may wait."""
+        await self._greeted.wait()
+        unready = overdue = 0  # Counting pings instead of seconds forgives a client that was paused itself.
+        while True:
+            while not (self.followers or self._options.watches_all_nodes):
+                self._followed, unready, overdue = trio.Event(), 0, 0
+                await self._followed.wait()
+            asked_at = trio.current_time()
+            self.post(Ping())
+            await trio.sleep(PING_S)
+            unready = 0 if self.is_ready else unready + 1
+            overdue = 0 if self.ready_at > asked_at else overdue + 1
+            is_late = overdue * PING_S > self._options.patience
+            if is_late or (unready >= UNREADY_PINGS and self.followers and self._is_better_elsewhere()):
+                raise ConnectionFailedError(f"{self._address} has no majority")
+
     async def _watch(self) -> None:
         """Break the link if the node owes answers or has listeners, is silent for a while, and ignores a probe."""
         while True:
             await self._owed.wait()
             heard = self._frames_heard
             await trio.sleep(self._options.probe_after)
-            if not (self._attempts or self.subscriptions):
+            if not (self._attempts or self.subscriptions or self.followers or self._options.watches_all_nodes):
                 self._owed = trio.Event()
             elif heard == self._frames_heard:
                 with trio.move_on_after(self._options.probe_timeout) as probing:

@@ -2,8 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Iterator, Sequence
+from collections.abc import Awaitable, Callable, Collection, Iterator, Sequence
 from contextlib import contextmanager, suppress
+from dataclasses import dataclass
 from math import inf
 from typing import Final, TypeAlias
 
@@ -13,6 +14,7 @@ from mynode.actors.shared.alarms import Alarms
 from mynode.base.errors import ClientClosedError, ConfigError, ConnectionFailedError, MyNodeError, NotProvenError
 from mynode.base.ids import Version
 from mynode.base.process.forks import Owner
+from mynode.client.journal import Budget
 from mynode.client.link import Link
 from mynode.client.options import ClientOptions
 from mynode.client.status import StatusReport
@@ -24,6 +26,28 @@ MakeTransport: TypeAlias = Callable[[str], Transport]
 
 SUSPECT_S: Final = 2.0
 """How long a node is avoided after it has failed."""
+
+
+@dataclass(slots=True)
+class Counters:
+    """What has happened to the lasting sessions of a client (`client.lasting`).
+
+    Attributes:
+        moves: how often one has gone to another node.
+        settled: the statements in flight that turned out to have committed.
+        replayed, differed, unreplayable: the open transactions that went on, that failed because an answer had changed,
+            and that failed because they were beyond the journal's bounds.
+        continued: the results in progress that went on.
+        ended: the sessions that could not move.
+    """
+
+    moves: int = 0
+    settled: int = 0
+    replayed: int = 0
+    differed: int = 0
+    unreplayable: int = 0
+    continued: int = 0
+    ended: int = 0
 
 
 class _Opening:
@@ -58,7 +82,9 @@ class Node:
         *,
         on_members: Callable[[KnownMembers], None],
         is_configured: bool,
+        is_better_elsewhere: Callable[[], bool] = lambda: False,
     ) -> None:
+        self._is_better_elsewhere = is_better_elsewhere
         self.index = index
         self.transport = transport
         self.is_configured = self.is_usable = is_configured
@@ -159,6 +185,7 @@ class Node:
                 options=self._options,
                 on_members=self._on_members,
                 is_exclusive=is_exclusive,
+                is_better_elsewhere=self._is_better_elsewhere,
             )
             self.is_usable = True
             if not is_exclusive:
@@ -193,6 +220,7 @@ class NodeSet:
         floor: the newest version in any answer so far; no later statement sees an older state.
         is_closed: the client is closed, and every waiting call has ended with an error.
         alarms: end the waiting calls, at their deadlines or when the client is closed.
+        counters, budget: for its lasting sessions.
         owner: the process that runs the client's tasks.
 
     Invariants: `nodes` is sorted by index and begins with the configured nodes, which have indexes 0, 1, 2, …; an index
@@ -216,6 +244,7 @@ class NodeSet:
         self.configured = tuple(self._node(transport, is_configured=True) for transport in transports)
         self.nodes = self.configured
         self.home = 0
+        self.counters, self.budget = Counters(), Budget()
         self.floor: Version = 0
         self.is_closed = False
         self.alarms = Alarms()
@@ -263,6 +292,7 @@ class NodeSet:
             self._nursery,
             on_members=self._learn,
             is_configured=is_configured,
+            is_better_elsewhere=self._has_ready_node,
         )
 
     def _learn(self, members: KnownMembers) -> None:
@@ -270,9 +300,10 @@ class NodeSet:
         if self._make_transport is None or members.index < self._members_index or self.is_closed:
             return
         self._members_index = members.index
-        kept = [node for node in self.nodes if node.is_configured or node.transport.address in members.addresses]
+        addresses = (*members.addresses, *members.replicas) if self.options.watches_all_nodes else members.addresses
+        kept = [node for node in self.nodes if node.is_configured or node.transport.address in addresses]
         known = {node.transport.address for node in kept}
-        for address in members.addresses:
+        for address in addresses:
             if address not in known:
                 with suppress(ConfigError):
                     kept.append(self._node(self._make_transport(address), is_configured=False))
@@ -323,6 +354,30 @@ class NodeSet:
                     return node
                 first_suspect = first_suspect or node
         return first_suspect
+
+    def best(self, tried: Collection[int], rank: Callable[[Node], float]) -> Node | None:
+        """The node to which a lasting session should move; None if all usable ones are in `tried`.
+
+        An open link comes first even if its node awaits an election, because a node without one may be frozen.
+        """
+
+        def order(node: Node) -> tuple[bool, bool, bool, float]:
+            link = node.open_link
+            return link is None or link.pong is None, link is None or not link.is_ready, node.is_suspect, rank(node)
+
+        return min((node for node in self.usable if node.index not in tried), key=order, default=None)
+
+    def _has_ready_node(self) -> bool:
+        """Opens the links to the nodes that it knows nothing about, for the next call."""
+        for node in self.nodes:
+            if node.open_link is None and not node.is_suspect:
+                self._nursery.start_soon(node.try_out)
+        return any(link is not None and link.is_ready for link in (node.open_link for node in self.nodes))
+
+    def start[*Arguments](self, task: Callable[[*Arguments], Awaitable[None]], *arguments: *Arguments) -> None:
+        """Run a task for as long as the client is open."""
+        if not self.is_closed:
+            self._nursery.start_soon(task, *arguments)
 
     async def reach(self) -> str:
         """Open a link to the first node that can be reached, and return its address.

@@ -30,6 +30,7 @@ class ClientOptions:
     - `probe_after`: a node that owes an answer but sends nothing for this long is asked for its status;
     - `probe_timeout`: if that takes longer than this, the node counts as dead.
     - `database`: the database in which sessions begin.
+    - `watches_all_nodes`: keep asking every linked node for its state, and not only those with lasting sessions.
     """
 
     timeout: float | None = None
@@ -40,6 +41,7 @@ class ClientOptions:
     probe_after: float = 1.0
     probe_timeout: float = 2.0
     database: str = FIRST_NAME
+    watches_all_nodes: bool = False
 
     @property
     def patience(self) -> float:

@@ -6,17 +6,21 @@ from collections.abc import Sequence
 from typing import Protocol
 
 from mynode.actors.plumbing.ports import NodeStatus
-from mynode.session.api import KnownMembers, SessionRequest, StatementReply
+from mynode.session.api import KnownMembers
+from mynode.session.relay import RelayReply, RelayRequest
 
 
 class TransportStream(Protocol):
-    """A stream to one node that carries many sessions. One task may send while another one receives."""
+    """A stream to one node that carries many sessions. One task may send while another one receives.
 
-    async def send(self, requests: Sequence[SessionRequest]) -> None:
+    A relay (`session.relay`) begins with a `Pong`. Any other stream takes only the messages of `session.api`.
+    """
+
+    async def send(self, requests: Sequence[RelayRequest]) -> None:
         """Send one frame. Raises `ConnectionFailedError` if the stream is broken."""
         ...
 
-    async def receive(self) -> Sequence[StatementReply | KnownMembers]:
+    async def receive(self) -> Sequence[RelayReply | KnownMembers]:
         """Wait for the next frame: replies, or news about the cluster's members.
 
         Raises `ConnectionFailedError` if the stream is broken or was closed.

@@ -14,6 +14,7 @@ HEAD and OPTIONS get the same status as GET. OPTIONS is what HAProxy sends by de
 from __future__ import annotations
 
 import json
+from collections.abc import Awaitable, Callable
 from http import HTTPStatus
 from typing import Final
 
@@ -29,10 +30,32 @@ lazy from mynode.listener.metrics import exposition
 
 REQUEST_TIMEOUT_S: Final = 10.0
 _TEXT: Final = "text/plain; charset=utf-8"
+_METHODS: Final = b"GET", b"HEAD", b"OPTIONS"
+_NOT_ALLOWED: Final = (
+    HTTPStatus.METHOD_NOT_ALLOWED,
+    _TEXT,
+    b"Only GET, HEAD and OPTIONS are supported; for SQL, use gRPC or PostgreSQL's protocol\n",
+)
+
+
+type Response = tuple[HTTPStatus, str, bytes]
+"""With the content type."""
 
 
 async def serve_http(stream: ClientStream, cluster: ClusterPort, logins: Logins) -> None:
-    """Answer one request, then close the connection."""
+    """Answer one request to a node, then close the connection."""
+
+    async def respond(request: h11.Request) -> Response:
+        if request.target.startswith((b"/metrics", b"/status")):
+            header = dict(request.headers).get(b"authorization", b"").decode("latin-1")
+            await logins.log_in(stream.caller, *read_credentials(header))
+        return await _answer(request, cluster)
+
+    await serve_request(stream, respond)
+
+
+async def serve_request(stream: ClientStream, respond: Callable[[h11.Request], Awaitable[Response]]) -> None:
+    """Answer one request that reads. `respond` may raise `NotProvenError`."""
     connection = h11.Connection(h11.SERVER, max_incomplete_event_size=8_192)
     request = None
     with trio.move_on_after(REQUEST_TIMEOUT_S):
@@ -41,10 +64,7 @@ async def serve_http(stream: ClientStream, cluster: ClusterPort, logins: Logins)
             if request is None:
                 return
             try:
-                if request.target.startswith((b"/metrics", b"/status")):
-                    header = dict(request.headers).get(b"authorization", b"").decode("latin-1")
-                    await logins.log_in(stream.caller, *read_credentials(header))
-                status, content_type, body = await _answer(request, cluster)
+                status, content_type, body = await respond(request) if request.method in _METHODS else _NOT_ALLOWED
             except NotProvenError as error:
                 status, content_type, body = HTTPStatus.UNAUTHORIZED, _TEXT, f"{error.message}\n".encode()
         except h11.RemoteProtocolError as error:
@@ -71,12 +91,6 @@ async def _request(stream: ClientStream, connection: h11.Connection) -> h11.Requ
 
 
 async def _answer(request: h11.Request, cluster: ClusterPort) -> tuple[HTTPStatus, str, bytes]:
-    if request.method not in (b"GET", b"HEAD", b"OPTIONS"):
-        return (
-            HTTPStatus.METHOD_NOT_ALLOWED,
-            _TEXT,
-            b"Only GET, HEAD and OPTIONS are supported; for SQL, use gRPC or PostgreSQL's protocol\n",
-        )
     match request.target.partition(b"?")[0]:
         case b"/health/live":
             return HTTPStatus.OK, _TEXT, b"live\n"

@@ -41,10 +41,10 @@ from mynode.base.security.cluster_token import ClusterToken
 from mynode.listener.client_hello import MAX_HELLO_BYTES, offered_protocols
 from mynode.listener.http import serve_http
 from mynode.postgres.client_stream import ClientStream
-from mynode.postgres.server import PostgresServer
+from mynode.postgres.server import PostgresServer, ProtocolServer
 from mynode.postgres.switchboard import Switchboard
 from mynode.rpc.http2 import goodbye
-from mynode.rpc.server import GrpcServer
+lazy from mynode.rpc.server import GrpcServer
 
 log = structlog.get_logger(__name__)
 
@@ -94,7 +94,7 @@ async def serve(
         AddressInUseError: another process listens there.
         ConfigError: the address does not belong to this machine.
     """
-    listeners = await _listen(address)
+    listeners = await listen(address)
     most = connections_per_protocol()
     logins = Logins(sessions, authentication, trusts_network=trusts_network, token=token)
     grpc = GrpcServer(
@@ -118,10 +118,10 @@ async def serve(
         switchboard=switchboard,
     )
     http = partial(serve_http, cluster=cluster, logins=logins)
-    port = _Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
+    port = Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
     bound = Address(*listeners[0].socket.getsockname()[:2])
     async with trio.open_nursery() as nursery:
-        connections: trio.Nursery = await nursery.start(_shielded_nursery)
+        connections: trio.Nursery = await nursery.start(shielded_nursery)
         connections.start_soon(switchboard.run)
         try:
             log.info("listening", address=str(bound))
@@ -134,7 +134,7 @@ async def serve(
                 await grpc.stop()
 
 
-async def _shielded_nursery(task_status: trio.TaskStatus[trio.Nursery]) -> None:
+async def shielded_nursery(task_status: trio.TaskStatus[trio.Nursery]) -> None:
     """Provide a nursery whose tasks end only when its own scope is cancelled."""
     async with trio.open_nursery() as nursery:
         task_status.started(nursery)
@@ -142,7 +142,7 @@ async def _shielded_nursery(task_status: trio.TaskStatus[trio.Nursery]) -> None:
         await trio.sleep_forever()
 
 
-class _Port:
+class Port:
     """The servers of all protocols, and the connections whose protocol is not known yet.
 
     Invariant: `_unknown` holds the connections without a known protocol, and HTTP connections, the oldest first. Apart
@@ -151,8 +151,8 @@ class _Port:
 
     def __init__(
         self,
-        grpc: GrpcServer,
-        postgres: PostgresServer,
+        grpc: GrpcServer | None,
+        postgres: ProtocolServer,
         serve_http: Callable[[ClientStream], Awaitable[None]],
         certificates: Certificates | None,
         *,
@@ -210,7 +210,9 @@ class _Port:
                 await client.close()
 
     async def _hand_on(self, stream: trio.SocketStream, context: ssl.SSLContext | None) -> None:
-        if context is None:
+        if self.grpc is None:
+            await stream.send_all(goodbye(b"a proxy speaks only PostgreSQL's protocol") if context is None else b"")
+        elif context is None:
             async with self._handing_on:
                 await self.grpc.accept(_taken_from(stream.socket))
         else:  # This takes as long as the client's handshake, so others must not wait for it.
@@ -261,7 +263,8 @@ def _taken_from(connection: trio.socket.SocketType) -> socket.socket:
     return socket.socket(fileno=connection.detach())
 
 
-async def _listen(address: Address) -> list[trio.SocketListener]:
+async def listen(address: Address) -> list[trio.SocketListener]:
+    """Raises `AddressNotYetFreeError` or `ConfigError`."""
     try:
         return await trio.open_tcp_listeners(address.port, host=address.host, backlog=BACKLOG)
     except socket.gaierror as error:

@@ -148,6 +148,7 @@ from mynode.session.data import SessionRegistry
 from mynode.session.plans import Plans
 from mynode.session.queries import QueryRunner
 from mynode.session.session import Session
+from mynode.session.tickets import Seal
 from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.work_memory import Allowance
 from mynode.storage.data_directory import ever_uses_leases
@@ -275,7 +276,7 @@ class Node:
         self._temporary_files = TemporaryFiles(files.disk, space.check_temporary)
         allowance = Allowance(self._temporary_files, self._shares.work, work_bytes)
         host = NodeHost(node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox)
-        self.registry = SessionRegistry(self.measures, node_id, allowance, host)
+        self.registry = SessionRegistry(self.measures, node_id, allowance, host, Seal(surroundings.secret))
 
     def _make_clients(self) -> None:
         """The objects through which tasks send requests to the actors, and wait for the answers."""
@@ -323,6 +324,9 @@ class Node:
             slots=self.slots,
             session_count=self._session_count,
             roles_in=lambda view: engine.catalog(view).roles,
+            registry=self.registry,
+            refusal=partial(_refusal, self.health, self.raft),
+            random=self._surroundings.random,
         )
 
     def _make_state_machine(self, machine: Machine) -> StateMachineActor:
@@ -458,6 +462,7 @@ class Node:
             inbox=self._sweeper_inbox,
             registry=self.registry,
             front=self.front,
+            client=self._client,
             newest=self.newest_view,
             raft=self.raft,
             random=self._surroundings.random,
@@ -596,7 +601,9 @@ class Node:
         )
 
         def make(session_id: SessionId, connection: Connection, wake: Callable[[], None]) -> OpenSession:
-            session = new_session(session_id, user=connection.user, user_id=connection.user_id)
+            session = new_session(
+                session_id, user=connection.user, user_id=connection.user_id, ticket=connection.client.ticket
+            )
             connection.pid = session.data.number
             session.data.backend.attach(session_id, partial(connection.signal, session_id), connection.client, now())
             connection.client.cursors = session.data.cursors.by_name

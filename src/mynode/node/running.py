@@ -186,6 +186,9 @@ async def run_node(
                     warnings=(lambda _: ()) if certificates is None else certificates.warnings,
                     measures=measures,
                     run_log_work=run_log_work,
+                    secret=files.incarnation.encode()
+                    if token is None
+                    else token.secret_for(f"tickets of {identity.cluster_id}".encode()),
                 ),
                 checkpoint_entries=config.checkpoint_entries,
                 timeouts=_timeouts(config),

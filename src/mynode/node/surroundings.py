@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -80,3 +81,5 @@ class Surroundings:
     run_log_work: RunBlocking | None = None
     """Replaces `run_blocking` for the raft log."""
     measures: Measures = field(default_factory=Measures)
+    secret: bytes = field(default_factory=lambda: os.urandom(32), repr=False)
+    """Seals the tickets of roaming sessions. They can move only between nodes that have the same."""

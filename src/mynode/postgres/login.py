@@ -2,13 +2,11 @@
 
 from __future__ import annotations
 
-import secrets
 from struct import Struct
-from typing import Final
+from typing import Final, Protocol
 
-from mynode.actors.plumbing.logins import Logins
 from mynode.base.errors import ProtocolViolationError
-from mynode.base.security.scram import BOUND_MECHANISM, MECHANISM, ServerExchange
+from mynode.base.security.scram import BOUND_MECHANISM, MECHANISM
 from mynode.postgres import replies
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.requests import Password, RequestReader
@@ -17,30 +15,35 @@ _MAX_BYTES: Final = 4_096
 _LENGTH: Final = Struct(">i")
 
 
-async def log_in(stream: ClientStream, reader: RequestReader, logins: Logins, user: str) -> str:
-    """The role's name, once the client has proved that it is this user.
+class Checker(Protocol):
+    """Checks one login: `actors.plumbing.logins.Login`, or a proxy's way to that of a node."""
+
+    async def needs_password(self) -> bool:
+        """The first step. If it returns True, the others follow."""
+
+    async def first(self, message: str, end_point: bytes | None, *, is_bound: bool) -> str:
+        """Answer the first message of SCRAM."""
+
+    async def last(self, message: str) -> str:
+        """Answer the second one, if the password is right."""
+
+
+async def log_in(stream: ClientStream, reader: RequestReader, login: Checker, end_point: bytes | None) -> None:
+    """Return once the client has proved that it is the user. With an `end_point`, it may bind the login to TLS.
 
     Raises `InvalidPasswordError`, or `ProtocolViolationError` if the client does not follow the protocol.
     """
-    caller = stream.caller
-    await logins.catch_up()
-    admitted = await logins.admit(caller, user)
-    if isinstance(admitted, str):
-        return admitted
-    end_point = stream.end_point
+    if not await login.needs_password():
+        return
     offered = (MECHANISM,) if end_point is None else (BOUND_MECHANISM, MECHANISM)
     await stream.send_all(replies.sasl_mechanisms(*offered))
     chosen, separator, rest = (await _answer(stream, reader)).partition(b"\0")
     mechanism = _text(chosen)
     if mechanism not in offered or not separator or _LENGTH.pack(len(rest) - _LENGTH.size) != rest[:4]:
         raise ProtocolViolationError("client selected an invalid SASL authentication mechanism")
-    exchange = ServerExchange(admitted, secrets.token_urlsafe(), end_point, mechanism == BOUND_MECHANISM)
-    await stream.send_all(replies.sasl_continue(exchange.first(_text(rest[_LENGTH.size :]))))
-    proof = exchange.last(_text(await _answer(stream, reader)))
-    if proof is None:
-        raise await logins.refusal(caller, user)
-    await stream.send_all(replies.sasl_final(proof))
-    return await logins.name_of(caller, user, admitted)
+    challenge = await login.first(_text(rest[_LENGTH.size :]), end_point, is_bound=mechanism == BOUND_MECHANISM)
+    await stream.send_all(replies.sasl_continue(challenge))
+    await stream.send_all(replies.sasl_final(await login.last(_text(await _answer(stream, reader)))))
 
 
 async def _answer(stream: ClientStream, reader: RequestReader) -> bytes:

@@ -3,16 +3,18 @@
 from __future__ import annotations
 
 import secrets
-from collections.abc import Mapping
+from abc import ABC, abstractmethod
+from collections.abc import Awaitable, Callable, Mapping
 from contextlib import AbstractContextManager, nullcontext
+from functools import partial
 from random import Random
-from typing import Final
+from typing import Final, override
 
 import structlog
 import trio
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.plumbing.logins import Login, Logins
+from mynode.actors.plumbing.ports import SessionPort, SessionSource
 from mynode.base.errors import (
     MyNodeError,
     NodeBusyError,
@@ -22,6 +24,7 @@ from mynode.base.errors import (
     QueryMemoryError,
     ShuttingDownError,
 )
+from mynode.base.frozen import replace
 from mynode.base.limits import MAX_CONNECTIONS, MAX_KEPT_BYTES
 from mynode.base.security.certificates import Certificates
 from mynode.base.sql_errors import (
@@ -47,6 +50,10 @@ lazy from mynode.postgres.replication import Replication, check_login
 
 log = structlog.get_logger(__name__)
 
+type Consumer = tuple[SessionPort, str]
+"""The node and the user of a replication connection."""
+type Serve = Callable[[], Awaitable[None]]
+
 OPENING_TIMEOUT_S: Final = 10.0
 """The time limit for a client's start-up."""
 STOP_TIMEOUT_S: Final = 2.0
@@ -61,7 +68,9 @@ _REPORTED: Final = {
     "integer_datetimes": "on",
     "standard_conforming_strings": "on",
 }
-_NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options"))
+RELAYED: Final = "mynode.relayed"
+"""A proxy adds this to the start-up of a connection that it passes on. The client then does not count as local."""
+_NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options", RELAYED))
 _ELSEWHERE: Final = "Connect to another node."
 _TERMINATED: Final = ErrorInfo(
     "57P01", "terminating connection due to administrator command", None, _ELSEWHERE, None, True
@@ -71,8 +80,8 @@ _CANNOT_CONNECT: Final = ErrorInfo("57P03", "the database system is shutting dow
 _UNCONFIRMED: Final = ErrorInfo.of(OutcomeUnknownError("the node has stopped, and the statement may have been applied"))
 
 
-class PostgresServer:
-    """Serves the clients of one node. Each client has its own call of `serve`.
+class ProtocolServer(ABC):
+    """Serves the clients of a node or a proxy. Each client has its own call of `serve`.
 
     Args:
         max_kept_bytes: see `KeptMemory`.
@@ -86,19 +95,16 @@ class PostgresServer:
 
     def __init__(
         self,
-        sessions: SessionPort,
         random: Random,
         *,
         max_clients: int = MAX_CONNECTIONS,
         max_kept_bytes: int = MAX_KEPT_BYTES,
         certificates: Certificates | None = None,
         allows_plain: bool = True,
-        logins: Logins | None = None,
         switchboard: Switchboard | None = None,
     ) -> None:
         self._switchboard = switchboard
-        self._sessions = sessions
-        self._logins = logins or Logins(sessions)
+        self._opening_timeout_s = OPENING_TIMEOUT_S
         self._certificates = certificates
         self._allows_plain = allows_plain
         self._max_clients = max_clients
@@ -108,6 +114,14 @@ class PostgresServer:
         self._scripts = Scripts()
         self._exchanges: set[Exchange] = set()
         self._all_closed = trio.Event()
+
+    @abstractmethod
+    async def _admit(self, stream: ClientStream, reader: RequestReader, start: StartUp) -> Serve:
+        """Log the client in. Returns what serves it then: usually `_serve_admitted`."""
+
+    @abstractmethod
+    async def _cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """See `SessionPort.cancel_elsewhere`."""
 
     async def stop(self) -> None:
         """Send the replies that clients are still owed, and close their connections, within `STOP_TIMEOUT_S`.
@@ -148,45 +162,53 @@ class PostgresServer:
 
     async def _serve(self, stream: ClientStream, opening: AbstractContextManager[object]) -> None:
         reader = RequestReader()
-        start = user = None
-        with opening, trio.fail_after(OPENING_TIMEOUT_S):
+        serve = None
+        with opening, trio.fail_after(self._opening_timeout_s):
             start = await self._opening(stream, reader)
             if start is None:
                 return
             extensions = [name for name in start.parameters if name.startswith("_pq_.")]
             if start.minor_version or extensions:
                 await stream.send_all(replies.lower_version(extensions))
-            user = await log_in(stream, reader, self._logins, _user(start.parameters))
-        if start is None or user is None:
-            return
-        if _replicates(start.parameters):
-            await check_login(self._sessions, user)
+            serve = await self._admit(stream, reader, start)
+        if serve is not None:
+            await serve()
+
+    async def _serve_admitted(
+        self,
+        stream: ClientStream,
+        reader: RequestReader,
+        start: StartUp,
+        sessions: SessionSource,
+        user: str,
+        consumer: Consumer | None = None,
+    ) -> None:
         if len(self._running) >= self._max_clients:
             raise NodeBusyError("sorry, too many clients already", hint="Close connections, or use another node.")
-        session = PostgresSession(self._sessions, user, self._random, stream.caller.host)
+        session = PostgresSession(sessions, user, self._random, stream.caller.host)
         self._running[session] = session.client.secret = secrets.randbits(31)
         try:
-            with trio.fail_after(OPENING_TIMEOUT_S):
+            with trio.fail_after(self._opening_timeout_s):
                 await self._begin(stream, session, start)
-            await self._converse(stream, reader, session, user if _replicates(start.parameters) else None)
+            await self._converse(stream, reader, session, consumer)
         finally:
             del self._running[session]
             session.close()
 
     async def _converse(
-        self, stream: ClientStream, reader: RequestReader, session: PostgresSession, consumer: str | None
+        self, stream: ClientStream, reader: RequestReader, session: PostgresSession, consumer: Consumer | None
     ) -> None:
         """Answer a client's requests. If the node ends the connection, the last message says why.
 
         Args:
-            consumer: the user, if this is a replication connection.
+            consumer: given if this is a replication connection.
         """
         why = exchange = None
         try:
             with self._kept.share() as share:
                 exchange = Exchange(stream, reader, share)
                 self._exchanges.add(exchange)
-                replication = None if consumer is None else Replication(exchange, session, self._sessions, consumer)
+                replication = None if consumer is None else Replication(exchange, session, *consumer)
                 with exchange.scope:
                     await PostgresConnection(exchange, session, self._scripts, self._switchboard, replication).serve()
                 if exchange.scope.cancelled_caught:
@@ -224,7 +246,7 @@ class PostgresServer:
                         if opening == CancelKey(session.pid, secret):
                             session.cancel()
                     # A load balancer can have chosen another node. The client goes on when this connection closes.
-                    await self._sessions.cancel_elsewhere(pid, given)
+                    await self._cancel_elsewhere(pid, given)
                     return None
                 case EncryptionRequest(is_gss):
                     if is_gss or self._certificates is None or stream.is_encrypted:
@@ -242,7 +264,7 @@ class PostgresServer:
     async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp) -> None:
         parameters = start.parameters
         await _enter(session, _database(parameters), parameters["user"])
-        for name, value in _settings(parameters):
+        for name, value in start_settings(parameters):
             session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
         standby = await session.run(f"SHOW {IN_HOT_STANDBY}")  # Its reply also reports the stored defaults.
@@ -251,6 +273,47 @@ class PostgresServer:
             out += replies.setting(name, value)
         out += replies.cancel_key(session.pid, self._running[session])
         await stream.send_all(out)
+
+
+class PostgresServer(ProtocolServer):
+    """Serves the clients of one node. The other arguments are those of `ProtocolServer`."""
+
+    def __init__(
+        self,
+        sessions: SessionPort,
+        random: Random,
+        *,
+        max_clients: int = MAX_CONNECTIONS,
+        max_kept_bytes: int = MAX_KEPT_BYTES,
+        certificates: Certificates | None = None,
+        allows_plain: bool = True,
+        logins: Logins | None = None,
+        switchboard: Switchboard | None = None,
+    ) -> None:
+        super().__init__(
+            random,
+            max_clients=max_clients,
+            max_kept_bytes=max_kept_bytes,
+            certificates=certificates,
+            allows_plain=allows_plain,
+            switchboard=switchboard,
+        )
+        self._sessions = sessions
+        self._logins = logins or Logins(sessions)
+
+    @override
+    async def _admit(self, stream: ClientStream, reader: RequestReader, start: StartUp) -> Serve:
+        caller, end_point = stream.caller, stream.end_point
+        if RELAYED in start.parameters:
+            caller, end_point = replace(caller, is_here=False), None
+        await log_in(stream, reader, login := Login(self._logins, caller, user_of(start)), end_point)
+        if (consumer := (self._sessions, login.role) if replicates(start.parameters) else None) is not None:
+            await check_login(*consumer)
+        return partial(self._serve_admitted, stream, reader, start, self._sessions, login.role, consumer)
+
+    @override
+    async def _cancel_elsewhere(self, pid: int, secret: int) -> None:
+        await self._sessions.cancel_elsewhere(pid, secret)
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:
@@ -273,8 +336,9 @@ def _fatal(info: ErrorInfo) -> bytes:
     return replies.error(info, severity="FATAL")
 
 
-def _user(parameters: Mapping[str, str]) -> str:
-    if not parameters.get("user"):
+def user_of(start: StartUp) -> str:
+    """The user whom the client names. Raises `ProtocolViolationError`."""
+    if not (parameters := start.parameters).get("user"):
         raise ProtocolViolationError("no PostgreSQL user name specified in startup packet")
     return parameters["user"]
 
@@ -287,7 +351,7 @@ def _database(parameters: Mapping[str, str]) -> str:
     return parameters.get("database") or parameters["user"]
 
 
-def _replicates(parameters: Mapping[str, str]) -> bool:
+def replicates(parameters: Mapping[str, str]) -> bool:
     """Whether the client asks for logical replication. Raises `FeatureNotSupportedError` for physical replication."""
     if (kind := parameters.get("replication", "false").lower()) not in ("database", "false", "off", "no", "0"):
         raise FeatureNotSupportedError(
@@ -297,7 +361,7 @@ def _replicates(parameters: Mapping[str, str]) -> bool:
     return kind == "database"
 
 
-def _settings(parameters: Mapping[str, str]) -> list[tuple[str, str]]:
+def start_settings(parameters: Mapping[str, str]) -> list[tuple[str, str]]:
     """The settings in the client's start-up. libpq also sends them as `options=-c name=value`."""
     found = [(name, value) for name, value in parameters.items() if name not in _NOT_SETTINGS and name[:5] != "_pq_."]
     words = parameters.get("options", "").replace("\\ ", "\0").split()

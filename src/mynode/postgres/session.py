@@ -26,7 +26,7 @@ from typing import Final, NoReturn
 
 import structlog
 
-from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.plumbing.ports import SessionSource
 from mynode.base.errors import (
     MyNodeError,
     OutcomeUnknownError,
@@ -104,7 +104,7 @@ class PostgresSession:
     only in an open transaction that the client has not begun, and while its BEGIN runs.
     """
 
-    def __init__(self, sessions: SessionPort, user: str, random: Random, client_host: str = "") -> None:
+    def __init__(self, sessions: SessionSource, user: str, random: Random, client_host: str = "") -> None:
         self._sessions = sessions
         self._user = user
         self.connection = sessions.connect(user)
@@ -350,8 +350,8 @@ class PostgresSession:
         reported = {**self._reported, **{name: settings[name] for name in REPORTED}}
         if not before or any(before.get(name) != settings.get(name) for name in (AUTHORIZATION, ROLE)):
             user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
-            found = (await self._sessions.roles(fresh=False)).get(user if role == NO_ROLE else role)
-            reported |= {AUTHORIZATION: user, "is_superuser": "on" if found and found.is_superuser else "off"}
+            is_superuser = await self._sessions.is_superuser(user if role == NO_ROLE else role)
+            reported |= {AUTHORIZATION: user, "is_superuser": "on" if is_superuser else "off"}
         is_alike = reported == self._reported and all(before.get(name) == settings.get(name) for name in FOR_FORMATTING)
         self._alike = [settings, before, *self._alike[:_ROLES_KEPT]] if is_alike else []
         self._reported = reported

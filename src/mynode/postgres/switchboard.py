@@ -16,7 +16,7 @@ import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted, SessionPort
+from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted, Submitter
 from mynode.base.limits import MAX_SESSIONS
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.rounds import Rounds
@@ -54,7 +54,7 @@ class Switchboard:
     goes back to its task after that.
     """
 
-    def __init__(self, sessions: SessionPort) -> None:
+    def __init__(self, sessions: Submitter) -> None:
         self._sessions = sessions
         self._selector = selectors.DefaultSelector()
         self._lines: dict[Line, None] = {}

@@ -17,7 +17,7 @@ them. So its numbers rise, even if the leader has taken some for it in between, 
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import dataclass, replace
+from dataclasses import astuple, dataclass, replace
 from typing import Final, Protocol
 
 import msgpack
@@ -26,6 +26,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, LARGEST_COUNTER_BLOCK
 from mynode.base.pausing import borrowed
 from mynode.base.sql_errors import SequenceLimitError
+from mynode.base.tape import Tape
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counter_records import (
@@ -140,10 +141,10 @@ class Numbers:
             end.
     """
 
-    __slots__ = ("_own", "_pool", "_rows", "_taken", "last")
+    __slots__ = ("_own", "_pool", "_rows", "_taken", "_tape", "last")
 
-    def __init__(self, pool: NumberPool, last: dict[int, int] | None = None) -> None:
-        self._pool = pool
+    def __init__(self, pool: NumberPool, last: dict[int, int] | None = None, tape: Tape | None = None) -> None:
+        self._pool, self._tape = pool, tape
         self._taken: list[tuple[int, Grant]] = []
         self._own: tuple[WriteSet, dict[bytes, bytes]] | None = None
         """The records of the transaction's own counters before this execution."""
@@ -187,6 +188,11 @@ class Numbers:
         return self._take(_OIDS, is_shared=True)
 
     def _take(self, sequence: Sequence, *, is_shared: bool = False) -> int:
+        if self._tape is None:
+            return self._take_new(sequence, is_shared)
+        return self._tape.value(sequence.counter, lambda: self._take_new(sequence, is_shared))
+
+    def _take_new(self, sequence: Sequence, is_shared: bool) -> int:
         pool, counter, numbering = self._pool, sequence.counter, Numbering.of(sequence)
         source, count = pool.source, 1
         if sequence.cache > 1:
@@ -244,6 +250,12 @@ class Numbers:
 
     def store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
         """See `WriteState`. The leader must keep the sequence."""
+        if self._tape is None:
+            return self._store(sequence, state)
+        kind = f"setval {sequence.counter} {state}"
+        return SequenceState(*self._tape.effect(kind, lambda: astuple(self._store(sequence, state))))
+
+    def _store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
         try:
             return self._ask_state(WriteState(sequence.counter, Numbering.of(sequence), state))
         finally:

@@ -32,7 +32,7 @@ async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessa
     name, password = read_credentials(header)
     await in_trio(logins.catch_up)
     try:
-        user = await in_trio(logins.log_in, _caller(stream), name, password)
+        user = await in_trio(logins.log_in, caller_of(stream), name, password)
     except MyNodeError:
         connection.hang_up()
         raise
@@ -42,7 +42,7 @@ async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessa
 
 async def check_watcher[Request: ProtoMessage](stream: Stream[Request, ProtoMessage], logins: Logins) -> None:
     """Raises an error unless the caller is a user. Like all monitoring, this works without a quorum."""
-    await in_trio(logins.log_in, _caller(stream), *read_credentials(_header(stream)))
+    await in_trio(logins.log_in, caller_of(stream), *read_credentials(_header(stream)))
 
 
 async def check_operator[Request: ProtoMessage](
@@ -50,12 +50,12 @@ async def check_operator[Request: ProtoMessage](
 ) -> None:
     """Raise an error unless the caller authenticates as an operator; with `needs_proof`, by password or certificate."""
     name, password = read_credentials(_header(stream))
-    await in_trio(partial(logins.check_operator, needs_proof=needs_proof), _caller(stream), name, password)
+    await in_trio(partial(logins.check_operator, needs_proof=needs_proof), caller_of(stream), name, password)
 
 
 def has_login[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> bool:
     """Whether the call carries a password, or its connection has a user's certificate."""
-    return bool(_header(stream)) or _caller(stream).certified is not None
+    return bool(_header(stream)) or caller_of(stream).certified is not None
 
 
 def bounded[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> BoundedStream:
@@ -69,6 +69,7 @@ def _header[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> str
     return found if isinstance(found, str) else ""
 
 
-def _caller[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> Caller:
+def caller_of[Request: ProtoMessage](stream: Stream[Request, ProtoMessage]) -> Caller:
+    """What is known about the client before it logs in."""
     peer, own = socket_names(bounded(stream).connection)
     return Caller.of(peer, own, stream.peer.cert())

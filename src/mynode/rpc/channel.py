@@ -10,19 +10,23 @@ from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError
 from mynode.base.limits import MAX_TRANSACTION_BYTES
 from mynode.base.security.access import PLAIN, Access
+from mynode.base.sql_errors import SqlError
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
-from mynode.rpc.methods import SESSION
+from mynode.rpc.methods import RELAY, SESSION
 from mynode.rpc.operator import ask_status
 from mynode.rpc.protobuf import SESSION_BATCH, delimited, only_value
+from mynode.rpc.relay_codec import ClientCodec
 from mynode.rpc.session_codec import decode_replies, encode_request, pack_batches
-from mynode.session.api import KnownMembers, SessionRequest, StatementReply
+from mynode.session.api import ErrorInfo, KnownMembers, SessionRequest, StatementReply, StatementRequest
+from mynode.session.relay import Ping, RelayReply, RelayRequest
 
 
 class GrpcTransport:
     """Opens connections to the node at `address`; a `client.transport.Transport`. Use it inside `open_bridge`."""
 
-    def __init__(self, address: Address, access: Access = PLAIN) -> None:
+    def __init__(self, address: Address, access: Access = PLAIN, *, is_for_proxy: bool = False) -> None:
+        self._method = RELAY if is_for_proxy else SESSION
         self._address = address
         self._access = access
 
@@ -38,12 +42,12 @@ class GrpcTransport:
         """
         async with AsyncExitStack() as opening:
             try:
-                call = await opening.enter_async_context(open_call(self._address, SESSION, access=self._access))
+                call = await opening.enter_async_context(open_call(self._address, self._method, access=self._access))
             except NodeRefusedError as refused:
                 if isinstance(refused.__cause__, NotProvenError):
                     raise refused.__cause__ from refused
                 raise
-            return GrpcSessionStream(call, opening.pop_all())
+            return GrpcSessionStream(call, opening.pop_all(), None if self._method is SESSION else ClientCodec())
 
     async def status(self) -> NodeStatus:
         """Ask for the node's status over a new connection; raises `ConnectionFailedError`."""
@@ -53,29 +57,47 @@ class GrpcTransport:
 class GrpcSessionStream:
     """A stream for many sessions; a `client.transport.TransportStream`. One task sends and one receives."""
 
-    def __init__(self, call: StreamCall[SessionFrame, SessionFrame], resources: AsyncExitStack) -> None:
+    def __init__(
+        self, call: StreamCall[SessionFrame, SessionFrame], resources: AsyncExitStack, relay: ClientCodec | None = None
+    ) -> None:
+        self._relay = relay
+        self._refused: list[StatementReply] = []
         self._call = call
         self._resources = resources
 
-    async def send(self, requests: Sequence[SessionRequest]) -> None:
+    async def send(self, requests: Sequence[RelayRequest]) -> None:
         """Send requests, in one frame if they fit.
 
         Raises:
             ConnectionFailedError: the stream is broken or was closed.
-            SqlError: a request cannot be encoded (see `encode_request`); nothing was sent.
+            SqlError: a request cannot be encoded (see `encode_request`); nothing was sent. A relay refuses that one.
         """
-        for batch in pack_batches([encode_request(request) for request in requests], MAX_TRANSACTION_BYTES):
+        for batch in pack_batches(self._encoded(requests), MAX_TRANSACTION_BYTES):
             if not self._call.send_nowait(delimited(SESSION_BATCH, batch)):
                 await self._call.send(SessionFrame(batch=batch))
 
-    async def receive(self) -> list[StatementReply | KnownMembers]:
+    def _encoded(self, requests: Sequence[RelayRequest]) -> list[bytes]:
+        if self._relay is None:
+            return [encode_request(each) for each in requests if isinstance(each, SessionRequest)]
+        items: list[bytes] = []
+        for each in requests:
+            try:
+                items.append(self._relay.encode(each))
+            except SqlError as error:
+                if not isinstance(each, StatementRequest):
+                    raise
+                self._refused.append(StatementReply(each.session_id, each.sequence, 0, error=ErrorInfo.of(error)))
+                items.append(self._relay.encode(Ping()))  # Its answer ends the wait of `receive`.
+        return items
+
+    async def receive(self) -> list[RelayReply | KnownMembers]:
         """Wait for a frame, then take all that have arrived.
 
         Raises:
             ConnectionFailedError: the stream is broken or was closed.
             ProtocolViolationError: the node sent an invalid frame.
         """
-        received: list[StatementReply | KnownMembers] = []
+        received: list[RelayReply | KnownMembers] = []
         for data in await self._call.receive_encoded():
             batch = only_value(SESSION_BATCH, data)
             if batch is None:
@@ -85,7 +107,10 @@ class GrpcSessionStream:
                     voters, replicas = tuple(frame.members), tuple(frame.replicas)
                     received.append(KnownMembers(frame.members_index, voters, replicas, frame.leader))
             if batch:
-                received += decode_replies(batch)
+                received += decode_replies(batch) if self._relay is None else self._relay.decode(batch)
+        if self._refused:
+            received += self._refused
+            self._refused = []
         return received
 
     async def close(self) -> None:

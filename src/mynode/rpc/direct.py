@@ -138,6 +138,10 @@ class DirectBuffer:
             self._finish()
         return self._end
 
+    def allow(self, most_bytes: int) -> None:
+        """Change the limit for one message."""
+        self._most_bytes = most_bytes
+
     def fail(self, error: Exception) -> None:
         """End the delivery with this error, because a delivered message turned out to be invalid later."""
         if self._end is not None and not self._end.done():

@@ -25,7 +25,7 @@ from mynode.base.security.certificates import names_node
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.backup import send_backup
 from mynode.rpc.bridge import in_trio
-from mynode.rpc.callers import check_watcher, user_of_call
+from mynode.rpc.callers import caller_of, check_watcher, user_of_call
 from mynode.rpc.direct import buffer_of
 from mynode.rpc.errors import handler
 from mynode.rpc.execute import execute
@@ -41,7 +41,9 @@ from mynode.rpc.methods import (
     MOVE_MEMBER,
     PEER_STREAM,
     PROMOTE_MEMBER,
+    RELAY,
     REMOVE_MEMBER,
+    ROAM,
     SESSION,
     STATUS,
     TRANSFER_LEADERSHIP,
@@ -49,6 +51,7 @@ from mynode.rpc.methods import (
 )
 from mynode.rpc.peer_codec import decode_peer_messages
 from mynode.rpc.protobuf import PEER_BATCH, MessageCodec, ProtoMessage, only_value
+from mynode.rpc.relay import RelayCall
 from mynode.rpc.session import SessionCall
 from mynode.rpc.status import members_to_message, status_to_message
 from mynode.rpc.watch import send_reports
@@ -60,7 +63,7 @@ class SqlService:
     def __init__(self, sessions: SessionPort, logins: Logins) -> None:
         self._sessions = sessions
         self._logins = logins
-        self._calls: set[SessionCall] = set()
+        self._calls: set[SessionCall | RelayCall] = set()
         self._open = 0
         self._idle = trio.Event()
         self._stopping = False
@@ -69,6 +72,8 @@ class SqlService:
         return {
             EXECUTE.route: handler(EXECUTE, self._execute),
             SESSION.route: handler(SESSION, self._session),
+            ROAM.route: handler(ROAM, partial(self._relay, is_for_proxy=False)),
+            RELAY.route: handler(RELAY, partial(self._relay, is_for_proxy=True)),
         }
 
     async def stop(self) -> None:
@@ -101,12 +106,20 @@ class SqlService:
     async def _session(self, stream: Stream[v1.SessionFrame, ProtoMessage]) -> None:
         with self._counted(stream):
             user = await user_of_call(stream, self._logins)
-            call = SessionCall(stream, self._sessions.connect(user, with_members=True))
-            self._calls.add(call)
-            try:
-                await call.run()
-            finally:
-                self._calls.discard(call)
+            await self._run(SessionCall(stream, self._sessions.connect(user, with_members=True)))
+
+    async def _relay(self, stream: Stream[v1.SessionFrame, ProtoMessage], *, is_for_proxy: bool) -> None:
+        with self._counted(stream):
+            user = None if is_for_proxy else await user_of_call(stream, self._logins)
+            relay = self._sessions.relay(self._logins, caller_of(stream), user)
+            await self._run(RelayCall(stream, relay, is_for_proxy=is_for_proxy))
+
+    async def _run(self, call: SessionCall | RelayCall) -> None:
+        self._calls.add(call)
+        try:
+            await call.run()
+        finally:
+            self._calls.discard(call)
 
 
 class ClusterService:

@@ -17,10 +17,16 @@ from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.internals import stream_of
 from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
 from mynode.rpc.session_codec import decode_requests, encode_replies, pack_batch, pack_batches
-from mynode.session.api import StatementRequest
+from mynode.session.api import KnownMembers, StatementRequest
 
 _ending: Final = attrgetter("completion", "error")
 """A final reply has one of these."""
+
+
+def members_frame(members: KnownMembers) -> SessionFrame:
+    """The frame that tells a client of the members."""
+    voters, replicas = list(members.addresses), list(members.replicas)
+    return SessionFrame(members=voters, members_index=members.index, replicas=replicas, leader=members.leader)
 
 
 class SessionCall:
@@ -91,13 +97,7 @@ class SessionCall:
             replies = await self._connection.replies()
             members = self._connection.take_members()
             if members is not None:
-                frame = SessionFrame(
-                    members=list(members.addresses),
-                    members_index=members.index,
-                    replicas=list(members.replicas),
-                    leader=members.leader,
-                )
-                await in_asyncio(self._stream.send_message(frame))
+                await in_asyncio(self._stream.send_message(members_frame(members)))
             elif not replies:
                 return
             items, finals = encode_replies(replies), sum(map(any, map(_ending, replies)))

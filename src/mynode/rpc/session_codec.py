@@ -82,7 +82,7 @@ _REPEAT: Final = 4
 _INT64_MIN: Final = -(2**63)
 MAX_NUMBER: Final = 2**63 - 1
 """The largest integer in a request."""
-_VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple}) | EXTENSION_TYPES
+VALUE_TYPES: Final = frozenset({type(None), bool, int, float, str, bytes, tuple}) | EXTENSION_TYPES
 _name_and_type: Final = attrgetter("name", "type_name")
 
 _SessionId: TypeAlias = Annotated[bytes, Meta(min_length=SESSION_ID_BYTES, max_length=SESSION_ID_BYTES)]
@@ -203,8 +203,7 @@ def _request(item: object) -> SessionRequest:
             return CancelRequest(control.session_id, control.sequence)
         return CloseRequest(control.session_id)
     sent = _checked(item, _Execute)
-    rows = _rows(sent.parameters) if sent.kind == _REPEAT else (sent.parameters,)
-    _check_parameters(rows)
+    rows = check_parameters(sent.parameters if sent.kind == _REPEAT else (sent.parameters,))
     return _statement(sent, rows[0], rows[1:])
 
 
@@ -223,14 +222,10 @@ def _statement(sent: _Execute, parameters: Row, more: tuple[Row, ...] = ()) -> S
     )
 
 
-def _rows(items: object) -> tuple[Row, ...]:
-    """Check rows of parameters, of which there must be at least one."""
-    if type(items) is not tuple or not items or not all(type(row) is tuple for row in items):
+def check_parameters(rows: tuple[Any, ...], types: frozenset[type] = VALUE_TYPES) -> tuple[Row, ...]:
+    """Check rows of parameters, of which there must be at least one. Raises `ProtocolViolationError`."""
+    if not rows or not all(type(row) is tuple for row in rows):
         raise ProtocolViolationError("a repeated statement has no rows of parameters")
-    return items
-
-
-def _check_parameters(rows: tuple[tuple[Any, ...], ...]) -> None:
     for row in rows:
         if len(row) > MAX_PARAMETERS:
             raise ProtocolViolationError(f"{len(row)} parameters exceed the limit of {MAX_PARAMETERS}")
@@ -239,19 +234,20 @@ def _check_parameters(rows: tuple[tuple[Any, ...], ...]) -> None:
             if kind is int and not _INT64_MIN <= value <= MAX_NUMBER:
                 raise ProtocolViolationError("an integer parameter has more than 64 bits")
             if kind is tuple:
-                _check_array(value, 1)
-            elif kind not in _VALUE_TYPES:
+                _check_array(value, 1, types)
+            elif kind not in types:
                 raise ProtocolViolationError("a parameter is not a SQL value")
+    return rows
 
 
-def _check_array(array: tuple[object, ...], depth: int) -> None:
-    if depth > MAX_DIMENSIONS or not _VALUE_TYPES.issuperset(map(type, array)):
+def _check_array(array: tuple[object, ...], depth: int, types: frozenset[type]) -> None:
+    if depth > MAX_DIMENSIONS or not types.issuperset(map(type, array)):
         raise ProtocolViolationError("a parameter is not an array of SQL values")
     for value in array:
         if type(value) is int and not _INT64_MIN <= value <= MAX_NUMBER:
             raise ProtocolViolationError("an integer in an array does not fit into 64 bits")
         if type(value) is tuple:
-            _check_array(value, depth + 1)
+            _check_array(value, depth + 1, types)
 
 
 # --- replies ---------------------------------------------------------------------------------------------------------

@@ -9,7 +9,7 @@ The node's own sessions are let in everywhere, and never count.
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Collection
 from datetime import datetime
 
 from mynode.base.sql_errors import PrerequisiteStateError, TooManyConnectionsError
@@ -45,7 +45,8 @@ def admit(backend: Backend, catalog: Catalog, user: str, name: str, now: datetim
     return database.name
 
 
-def _count(rows: Sequence[BackendRow], role: Role | None, database: Database) -> None:
+def _count(rows: Collection[BackendRow], role: Role | None, database: Database) -> None:
+    rows = {row.pid: row for row in rows}.values()  # A session that is moving can be on two nodes.
     if role is not None and 0 <= role.connection_limit < sum(row.usename == role.name for row in rows if row.datname):
         raise TooManyConnectionsError(f'too many connections for role "{role.name}"')
     if 0 <= database.connection_limit < sum(row.datname == database.name for row in rows):

@@ -2,17 +2,18 @@
 
 from __future__ import annotations
 
-from collections.abc import Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, Protocol, TypeAlias
 
 from mynode.base.errors import ErrorSubject, MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, SessionId, Version
+from mynode.base.ids import LogIndex, Natural, SessionId, Version
 from mynode.base.progress import CopyProgress
 from mynode.base.remote_errors import error_from_wire
 from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.session.tickets import Ticket
 from mynode.sql.plan.result import ColumnInfo as ColumnInfo
 from mynode.sql.plan.result import Completion as Completion
 from mynode.sql.plan.result import Notice as Notice
@@ -40,6 +41,58 @@ class Portal(Frozen):
 
 TypeNames: TypeAlias = tuple[str | None, ...]
 """The types of parameters: the name of a built-in type, the oid of any other in digits, or None."""
+
+
+class Move(Frozen):
+    """Brings a roaming session to a node; see `session.arrival`. The bytes are those of its `Trail`s.
+
+    Attributes:
+        opening: if a transaction is open, and will be replayed.
+        unanswered: the number of the last statement that was sent and not answered; 0 if there is none.
+        floor: a version that existed before that statement was sent.
+        heard: the client has all notifications up to this version.
+    """
+
+    ticket: bytes
+    opening: bytes | None = None
+    numbers: bytes = b""
+    numbers_at_opening: bytes = b""
+    unanswered: Natural = 0
+    floor: Natural = 0
+    heard: Natural = 0
+
+
+class Replay(IntEnum):
+    """What a statement in a transaction means for its replay."""
+
+    NEEDED = 0
+    NEEDLESS = 1
+    BEGINS = 2
+    """It has begun the transaction. A `Move` does that instead."""
+    IMPOSSIBLE = 3
+
+
+class Trail(Frozen):
+    """What the client of a roaming session must keep after a statement. The bytes are sealed; None means unchanged.
+
+    Attributes:
+        draws: what a replay of the statement needs; see `base.tape`.
+        opening: the beginning of the open transaction.
+        numbers: what `currval` returns.
+        has_locks, has_transaction_locks: whether the new ticket has advisory locks, and any of the transaction.
+        is_bound: whether it has locks, channels or temporary tables.
+        has_settled: whether this reply to a `Move` is the outcome of the unanswered statement.
+    """
+
+    draws: bytes = b""
+    replay: Replay = Replay.NEEDED
+    opening: bytes | None = None
+    numbers: bytes | None = None
+    ticket: bytes | None = None
+    has_locks: bool = False
+    has_transaction_locks: bool = False
+    is_bound: bool = False
+    has_settled: bool = False
 
 
 class StatementRequest(Frozen):
@@ -70,7 +123,9 @@ class StatementRequest(Frozen):
         at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
         takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
         is_bulk: whether `more` stands for statements of their own. They are writes in a transaction, and return no
-            rows; see `repeated.in_bulk`. This is never sent over the network.
+            rows; see `repeated.in_bulk`.
+        draws: if given, the statement is a replay, and these are the `Trail.draws` of the original.
+        move: if given, the request only brings the session to this node.
     """
 
     session_id: SessionId
@@ -91,6 +146,8 @@ class StatementRequest(Frozen):
     at_start: bool = False
     takes_records: bool = False
     is_bulk: bool = False
+    draws: bytes | None = None
+    move: Move | None = None
 
 
 def short_id(session: SessionId) -> str:
@@ -145,6 +202,9 @@ class ClientState:
         command: the replication command with which it streams, while it does.
         is_cancelled: set by a cancel, which can fall between the statements of a COPY, `Query` or pipeline. New work
             resets it.
+        ticket: given if its one session roams; see `session.roaming`.
+        has_left: whether it has ended that session for good.
+        on_end: called when that session ends on this node.
     """
 
     host: str = ""
@@ -155,6 +215,9 @@ class ClientState:
     copy: CopyProgress | None = None
     command: str = ""
     is_cancelled: bool = False
+    ticket: Ticket | None = None
+    has_left: bool = False
+    on_end: Callable[[], None] | None = None
 
 
 RESULT_CHANGED: Final = "cached plan must not change result type"
@@ -262,6 +325,7 @@ class StatementReply(Frozen):
         reported: the settings that PostgreSQL reports to its clients, unless they have their initial values. They are
             not sent to other nodes.
         is_of_write: whether the statement has committed by itself. Only earlier parts than the last send it.
+        trail: for a roaming session, in the first and the last part.
     """
 
     session_id: SessionId
@@ -277,6 +341,7 @@ class StatementReply(Frozen):
     parameter_types: tuple[SqlType, ...] | None = None
     reported: Mapping[str, str] | None = None
     is_of_write: bool = False
+    trail: Trail | None = None
 
     @property
     def is_final(self) -> bool:

@@ -65,7 +65,7 @@ from mynode.session.api import StatementRequest
 from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
-from mynode.session.steps import SNAPSHOT, Steps, WriteResult, conclusively, encode_result, open_view
+from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine import ParsedStatement
 from mynode.sql.functions.system import Segment
@@ -145,8 +145,9 @@ class Autocommit:
 
     def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
-        view = yield from open_view(SNAPSHOT)
-        runner, now = self._runner, self._runner.now()
+        runner, tape = self._runner, self._runner.data.tape
+        view = yield from runner.snapshot()
+        now = runner.now() if tape is None else tape.value("now", runner.now)
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
         if (when := as_of(parsed)) is not None:

@@ -28,6 +28,7 @@ from mynode.session.signals import Signal
 from mynode.session.state import SessionState
 from mynode.session.statistics import Statistics
 from mynode.session.taken_ids import TakenIds, combined
+from mynode.session.tickets import FIRST_ROAMING_PID
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.functions.backends import BackendRow, OpenIndexes
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
@@ -59,9 +60,9 @@ def terminated() -> QueryCanceledError:
     return QueryCanceledError("the transaction was rolled back due to administrator command", hint="Run ROLLBACK.")
 
 
-def node_of(pid: int) -> NodeId:
-    """The node whose session has this process id, if any has."""
-    return pid // PIDS_PER_NODE + 1
+def may_be_on(pid: int, node: NodeId) -> bool:
+    """Whether a session with this process id can be on this node."""
+    return pid >= FIRST_ROAMING_PID or pid // PIDS_PER_NODE + 1 == node
 
 
 class SessionFacts(Protocol):
@@ -124,14 +125,16 @@ class Backends:
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
 
-    def new(self, data: SessionFacts) -> Backend:
-        """The backend of a new session. Process ids go round, so that one is reused as late as possible."""
-        while True:
+    def new(self, data: SessionFacts, pid: int = 0) -> Backend:
+        """The backend of a new session, with this process id if it is free.
+
+        Other process ids go round, so that one is reused as late as possible.
+        """
+        while not pid or pid in self.by_pid:
             self._newest = self._newest % (PIDS_PER_NODE - 1) + 1
             pid = (self.node_id - 1) * PIDS_PER_NODE + self._newest
-            if pid not in self.by_pid:
-                self.by_pid[pid] = Backend(self, data, pid)
-                return self.by_pid[pid]
+        self.by_pid[pid] = Backend(self, data, pid)
+        return self.by_pid[pid]
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of this node, or of one. The texts are cut so that all fit into one frame."""
@@ -247,6 +250,10 @@ class Backend:
         self._backends.by_pid.pop(self.pid, None)
         self.end_ids(0)
         self._reset_callbacks()
+        if self.client.on_end is not None:
+            if self.listener is not None:
+                self.listener.report()
+            self.client.on_end()
         if self.listener is not None:
             self.listener.end(ShuttingDownError.of_node())
 
@@ -364,16 +371,14 @@ class Backend:
             replace(row, wait_event_type="", wait_event="") if row.pid == self.pid else row
             for row in backends.rows(pid, now)
         ]
-        if pid is None or node_of(pid) != backends.node_id:
+        if pid is None or pid not in backends.by_pid:
             rows += backends.host.sessions_elsewhere(pid)
         return sorted(rows, key=lambda row: row.pid)
 
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Like `Backends.signal`, for a session of any node."""
         backends = self._backends
-        return (backends.signal if node_of(pid) == backends.node_id else backends.host.signal_elsewhere)(
-            pid, terminates
-        )
+        return backends.signal(pid, terminates) or backends.host.signal_elsewhere(pid, terminates)
 
     def locks(self, question: ListLocks | ListWaits) -> LockList | None:
         """The locks of the cluster."""
@@ -401,6 +406,12 @@ class Backend:
         data.use(data.state.settings.listening(channel))
         self.listener = self.listener or Listener(self._backends.listeners, self.send)
         self.listener.collect(channel)
+
+    def listen_from(self, heard: Version, channels: frozenset[Channel]) -> None:
+        """See `Listener.resume`."""
+        if channels:
+            self.listener = Listener(self._backends.listeners, self.send)
+            self.listener.resume(channels, heard)
 
     def unlisten(self, name: str | None) -> None:
         """Run UNLISTEN, for all channels if `name` is None."""

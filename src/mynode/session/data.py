@@ -55,6 +55,7 @@ from mynode.session.host import Host
 from mynode.session.marks import Mark
 from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.plans import KnownPlans
+from mynode.session.roaming import Roaming
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
@@ -76,6 +77,7 @@ from mynode.session.settings import (
 from mynode.session.state import EMPTY_STATE, SessionState, decode_state
 from mynode.session.statistics import RunBy, Statistics
 from mynode.session.system_settings import check_default, session_defaults
+from mynode.session.tickets import Seal
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import (
@@ -112,6 +114,7 @@ class SessionRegistry:
         allowance: for the statements of sessions that have not set their own limits.
         plans: see `session.plans`.
         claims: see `HeldLocks`.
+        abandoned: the temporary schemas that roaming sessions have given up here, until they are dropped.
     """
 
     def __init__(
@@ -120,7 +123,10 @@ class SessionRegistry:
         node_id: NodeId = 1,
         allowance: Allowance = WITHOUT_FILES,
         host: Host | None = None,
+        seal: Seal | None = None,
     ) -> None:
+        self.seal = seal or Seal(b"")
+        self.abandoned: set[str] = set()
         self.allowance = allowance
         self.node_id = node_id
         self.statistics = Statistics(measures or Measures())
@@ -133,9 +139,9 @@ class SessionRegistry:
         """A traced statement has ended."""
         self.backends.host.traced(trace, sql, self.statistics.counts_of(sql).text)
 
-    def new(self, user: str = SUPERUSER, user_id: int | None = None) -> SessionData:
+    def new(self, user: str = SUPERUSER, user_id: int | None = None, roaming: Roaming | None = None) -> SessionData:
         """The data of a new session."""
-        data = SessionData(self, user, user_id)
+        data = SessionData(self, user, user_id, roaming)
         self._all.add(data)
         return data
 
@@ -174,6 +180,9 @@ class SessionData:
         limit_ms: the `statement_timeout` of the running statement; 0 for none, None if it is not set.
         tracing: notes about the running statement, if it is traced.
         trace: the notes about the last traced statement.
+        roaming: given if the session can go on at another node.
+        tape: that of `roaming`.
+        own_names: the application's settings that were ever set. After RESET they are empty, but they still exist.
     """
 
     __slots__ = (
@@ -183,7 +192,6 @@ class SessionData:
         "_login",
         "_meaning",
         "_others",
-        "_own_names",
         "_variables",
         "_variables_of",
         "advisory",
@@ -196,23 +204,27 @@ class SessionData:
         "locks",
         "needs_defaults",
         "number",
+        "own_names",
         "result_types",
+        "roaming",
         "segment",
         "settled",
         "state",
+        "tape",
         "temporary",
         "told_state",
         "trace",
         "tracing",
     )
 
-    def __init__(self, others: SessionRegistry, user: str, user_id: int | None) -> None:
+    def __init__(self, others: SessionRegistry, user: str, user_id: int | None, roaming: Roaming | None = None) -> None:
         self._others = others
-        self.backend = others.backends.new(self)
+        self.roaming, self.tape = roaming, None if roaming is None else roaming.tape
+        self.backend = others.backends.new(self, 0 if roaming is None else roaming.ticket.pid)
         self.number = self.backend.pid
         self._login = FIRST_IDENTITY if user == SUPERUSER else Identity(user, user, user, user_id)
         self.locks = HeldLocks(self.number, others.locks)
-        self.advisory = AdvisoryLocks(others.backends.node_id, self.locks)
+        self.advisory = AdvisoryLocks(others.backends.node_id, self.locks, self.tape)
         self._context: tuple[Settings | None, bytes] = None, b""
         self.block: TransactionBlock | None = None
         self.state: SessionState = EMPTY_STATE
@@ -222,8 +234,7 @@ class SessionData:
         self.needs_defaults = True
         self._is_restored = False
         """Whether the settings have come from the client, which may have put any value in them."""
-        self._own_names = _NO_NAMES
-        """The application's settings that were ever set. After RESET they are empty, but they still exist."""
+        self.own_names = _NO_NAMES
         self.cursors = Cursors()
         self.result_types: dict[str, tuple[str, tuple[ColumnInfo, ...]]] = {}
         """By name, each PREPARE that has run on this node, with its columns; see `prepared_statements`."""
@@ -296,20 +307,39 @@ class SessionData:
         self.cursors.close_all()
         self._others.end(self)
         self.backend.end()
-        self.discard_temporary()
+        if not self.may_go_on_elsewhere:
+            self.discard_temporary()
+
+    @property
+    def may_go_on_elsewhere(self) -> bool:
+        """Whether the session's end on this node is not its end for the client."""
+        return self.roaming is not None and not self.backend.client.has_left
+
+    @property
+    def node_id(self) -> NodeId:
+        """The session's node."""
+        return self._others.node_id
 
     def begin_temporary(self, random: Random) -> None:
         """Choose a unique name for the schema of the session's temporary tables."""
-        self.temporary = self.temporary or f"{TEMPORARY}_{self._others.node_id}_{random.getrandbits(48):012x}"
-        self._variables_of = None
+        if self.temporary is None and self.roaming is not None:
+            self.temporary = self.roaming.next_schema()
+            self.roaming.schemas += 1
+        self.use_temporary(self.temporary or f"{TEMPORARY}_{self.node_id}_{random.getrandbits(48):012x}")
+
+    def use_temporary(self, schema: str | None) -> None:
+        """This is the schema of the session's temporary tables."""
+        self.temporary, self._variables_of = schema, None
 
     def unlock_all(self) -> None:
         """See `AdvisoryLocks.unlock_all`."""
-        self.advisory.unlock_all()
+        if self.tape is None or self.tape.given is None:  # A replay repeats no effect.
+            self.advisory.unlock_all()
 
     def take_index(self) -> int:
         """See `SessionSettings.take_index`."""
-        return self.backend.take_index(lambda: in_place(take_index()))
+        tape, take = self.tape, lambda: in_place(take_index())
+        return self.backend.take_index(take if tape is None else lambda: tape.value("index", take))
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
@@ -362,6 +392,8 @@ class SessionData:
 
     def _leave_discarded(self) -> None:
         if self.discarded:
+            if self.roaming is not None:
+                self._others.abandoned.update(self.discarded)
             self.discarded.clear()
             self._others.backends.host.left_temporary()
 
@@ -600,9 +632,8 @@ class SessionData:
     def computed_settings(self) -> dict[str, str]:
         """The values of the settings that `Settings` does not keep."""
         is_read_only = (self.block or self.state.settings.effective).is_read_only
-        is_standby = (
-            self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on" and not self._others.backends.host.is_leader()
-        )
+        may_be_standby = self.roaming is None and self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on"
+        is_standby = may_be_standby and not self._others.backends.host.is_leader()
         return {
             AUTHORIZATION: self.identity.user,
             IN_HOT_STANDBY: "on" if is_standby else "off",
@@ -614,7 +645,7 @@ class SessionData:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
         if name in (AUTHORIZATION, IN_HOT_STANDBY, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
-        if "." in name and not any(name in each for each in (self.state.settings.changed, self._own_names, SETTINGS)):
+        if "." in name and not any(name in each for each in (self.state.settings.changed, self.own_names, SETTINGS)):
             raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)
         return self.state.settings.get(name, position)
 
@@ -644,8 +675,8 @@ class SessionData:
         if catalog is not None and name in (ROLE, AUTHORIZATION):
             current_role(catalog, settings.effective.identity(self._login))
         self.use(settings)
-        if "." in name and len(self._own_names) < MAX_SESSION_SETTINGS:
-            self._own_names |= {name}
+        if "." in name and len(self.own_names) < MAX_SESSION_SETTINGS:
+            self.own_names |= {name}
         return settings.get(name) if "." in name else self.get(name)
 
     def _set_read_only(self, value: str) -> None:

@@ -5,16 +5,19 @@ notify a channel on which it begins to listen. So a listener collects from the L
 transaction is open, and then passes on what the committed channels ask for.
 
 A listener never misses a notification silently. If it could, it ends with a `Signal` that says why.
+
+A node keeps the latest notifications, so that the listener of a roaming session can continue where it was on another.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Sequence
+from collections import deque
+from collections.abc import Callable, Iterable, Mapping, Sequence
 from typing import Final, TypeAlias
 
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
-from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.base.limits import KEPT_NOTIFICATION_BYTES, MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
 from mynode.relation.databases import was_dropped
@@ -49,6 +52,18 @@ class Listener:
         self._collect(self._collected | {channel})
         self._pass_on(())
 
+    def resume(self, channels: frozenset[Channel], heard: Version) -> None:
+        """Collect these channels from after that version, until `settle`. Raises `ConnectionFailedError`."""
+        missed = [each for each in self._listeners.since(heard) if each[0] in channels]
+        self._collect(channels)
+        self._is_holding = True
+        self.take(missed)
+
+    def report(self) -> None:
+        """Tell the client up to which version it has all notifications."""
+        if self._collected and not self._held:
+            self._pass_on(())
+
     def _collect(self, channels: frozenset[Channel]) -> None:
         by_channel = self._listeners.by_channel
         for channel in channels - self._collected:
@@ -82,7 +97,8 @@ class Listener:
             self.held_bytes += size_of(notifications)
 
     def _pass_on(self, notifications: Sequence[Notification]) -> None:
-        if not self._send(Signal(tuple(notifications), is_listening=bool(self._collected))):
+        version = 0 if self._held else self._listeners.version
+        if not self._send(Signal(tuple(notifications), is_listening=bool(self._collected), version=version)):
             self.end(lost("the client has not read them for too long"))
 
     def end(self, why: MyNodeError) -> None:
@@ -94,16 +110,45 @@ class Listener:
             self._send(Signal.ending(why))
 
 
+def _size(writes: Iterable[Write]) -> int:
+    return sum([len(value or b"") + 250 for _, value in writes])
+
+
 class Listeners:
-    """The listeners of a node. `by_channel` has them in the order in which they began to listen."""
+    """The listeners of a node. `by_channel` has them in the order in which they began to listen.
+
+    Invariant: `_kept` has all notifications after the version `_complete_after`, up to `version`.
+    """
 
     def __init__(self) -> None:
         self.by_channel: dict[Channel, dict[Listener, None]] = {}
+        self.version: Version = 0
+        self._complete_after: Version = 0
+        self._kept: deque[tuple[Version, Sequence[Write]]] = deque()
+        self._kept_bytes = 0
 
-    def deliver(self, entries: Iterable[Sequence[Write]]) -> None:
-        """Deliver the notifications of applied entries, given as the writes of each."""
+    def begin_at(self, version: Version) -> None:
+        """The node has reached this version without applying entries."""
+        self.version = self._complete_after = version
+
+    def since(self, version: Version) -> list[tuple[Channel, Notification]]:
+        """The notifications after this version. Raises `ConnectionFailedError` if they are not all kept."""
+        if version < self._complete_after:
+            raise lost("too many were sent while the session moved to another node")
+        return [each for at, writes in self._kept if at > version for each in notifications_in(writes)]
+
+    def deliver(self, entries: Mapping[Version, Sequence[Write]]) -> None:
+        """Deliver the notifications of the entries that were applied up to `version`, given as the writes of each."""
+        self._kept += entries.items()
+        self._kept_bytes += sum(map(_size, entries.values()))
+        while self._kept_bytes > KEPT_NOTIFICATION_BYTES:
+            version, writes = self._kept.popleft()
+            self._complete_after, self._kept_bytes = (
+                max(version, self._complete_after),
+                self._kept_bytes - _size(writes),
+            )
         arrived: dict[Listener, list[tuple[Channel, Notification]]] = {}
-        for writes in entries if self.by_channel else ():
+        for writes in entries.values() if self.by_channel else ():
             for each in notifications_in(writes):
                 for listener in self.by_channel.get(each[0], ()):
                     arrived.setdefault(listener, []).append(each)

@@ -59,6 +59,7 @@ class Query(Struct, eq=False):
     owner: Any = None
     has_opened: bool = False
     version: Version = 0
+    now: datetime | None = None
     rows: list[Row] = []
     completion: Completion | None = None
     execution: Execution | None = None
@@ -80,6 +81,8 @@ class Query(Struct, eq=False):
         """Forget the last run."""
         self.rows, self.completion, self.execution, self.error = [], None, None, None
         self.variables = self.runner.data.variables()
+        if (tape := self.runner.data.tape) is not None:
+            tape.clear()
         if self.has_opened and (block := self.runner.data.block) is not None:
             block.undo_open()
         self.has_opened = False
@@ -104,7 +107,7 @@ class Query(Struct, eq=False):
 class QueryRunner:
     """Runs queries on one snapshot. The other arguments are those of `Session`."""
 
-    __slots__ = ("_clock", "_engine", "_now", "_numbers", "_plans", "_random", "_reads", "_view")
+    __slots__ = ("_engine", "_now", "_numbers", "_plans", "_random", "_reads", "_view")
 
     def __init__(
         self, view: ReadView, *, engine: SqlEngine, plans: Plans, now: Callable[[], datetime], random: Random
@@ -112,7 +115,7 @@ class QueryRunner:
         self._view = view
         self._engine = engine
         self._plans = plans
-        self._clock, self._now = now, now()
+        self._now = now()
         self._random = random
         self._numbers = Numbers(engine.numbers)
         self._reads: dict[Plan, Transaction] = {}
@@ -139,13 +142,13 @@ class QueryRunner:
             check_columns(known, prepared.columns)
         numbers = Numbers(self._engine.numbers, data.last_numbers) if data.last_numbers else self._numbers
         context = ExecutionContext(
-            transaction, query.parameters, now, self._random, self._clock, numbers=numbers, settings=data
+            transaction, query.parameters, now, self._random, query.runner.clock, numbers=numbers, settings=data
         )
         execution = prepared.run_again(context)
         if query.is_general:
             for check in prepared.literal_checks(False):
                 check(context.parameters)
-        query.version, query.execution, rows, rows_bytes = transaction.version, execution, query.rows, 0
+        query.version, query.now, query.execution, rows, rows_bytes = transaction.version, now, execution, query.rows, 0
         try:
             while rows_bytes <= SHORT_ROWS_BYTES:
                 rows += (batch := next(execution))

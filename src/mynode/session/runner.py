@@ -133,6 +133,7 @@ class Runner:
     Attributes:
         session_id: identifies the session in all messages and in the outcome table.
         now: the wall clock.
+        clock: the same for the functions of SQL, whose readings a replay repeats.
         data: the session's transaction and state. Each final reply reports them.
         submission: that of the last statement that was sent to the log or to the batcher.
     """
@@ -142,6 +143,8 @@ class Runner:
         "_late_arguments",
         "_plans",
         "_random",
+        "_sql_random",
+        "clock",
         "committed",
         "data",
         "now",
@@ -168,6 +171,9 @@ class Runner:
         self._engine = engine
         self._plans = plans
         self._random = random
+        self.clock, self._sql_random = (
+            (now, random) if data.roaming is None else (data.roaming.clock, data.roaming.random)
+        )
         self._late_arguments: tuple[int, _WithArguments] | None = None
         """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
 
@@ -183,13 +189,18 @@ class Runner:
             data.use(data.state.settings.set(DATABASE, None if name == FIRST_NAME else name))
         data.take_defaults(view, catalog)
 
+    def snapshot(self) -> Steps[ReadView]:
+        """The view on which a statement begins."""
+        view = yield from open_view(SNAPSHOT)
+        return view if self.data.roaming is None else self.data.roaming.snapshot(view)
+
     def opened(self, block: TransactionBlock, *, takes_snapshot: bool = True) -> Steps[Coordinator]:
         """The block's coordinator, with the view that its level gives to the next statement."""
         coordinator = block.coordinator
         if coordinator is None:
-            coordinator = self._open(block, (yield from open_view(SNAPSHOT)))
+            coordinator = self._open(block, (yield from self.snapshot()))
         elif coordinator.level is Level.READ_COMMITTED or not block.has_snapshot:
-            self.move_to(block, (yield from open_view(SNAPSHOT)))
+            self.move_to(block, (yield from self.snapshot()))
         elif not block.holds_view:
             block.see((yield from old_views.view_again(coordinator.transaction)))
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.need_same_view)
@@ -342,7 +353,8 @@ class Runner:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
         numbers, mark = data.last_numbers, data.mark()
-        runs = 0
+        runs, tape = 0, data.tape
+        recorded = {} if tape is None else tape.mark()
 
         def run(transaction: Transaction) -> T:
             nonlocal runs
@@ -350,6 +362,8 @@ class Runner:
             data.last_numbers = numbers.copy()
             if data.advisory.is_used:
                 data.advisory.run_again()
+            if runs > 1 and tape is not None:
+                tape.rewind(recorded)
             if runs > 1 and data.rollback_to(mark, keeps_locks=True):
                 data.set_variables()
             return work(transaction)
@@ -478,15 +492,15 @@ class Runner:
         """The context for one run of a statement. Raises `AdvisoryLocksLostError`."""
         if self.data.advisory.is_used:
             self.data.advisory.check(transaction.view)
-        numbers = Numbers(self._engine.numbers, self.data.last_numbers)  # an aborted run gives its numbers back
+        numbers = Numbers(self._engine.numbers, self.data.last_numbers, self.data.tape)
         block = self.data.block
         transaction.take_id = numbers.take_id
         return ExecutionContext(
             transaction,
             parameters,
             now,
-            self._random,
-            self.now,
+            self._sql_random,
+            self.clock,
             numbers=numbers,
             settings=self.data,
             deferral=None if block is None else block.deferral,
@@ -510,6 +524,13 @@ class Runner:
         held: Sequence[Row] = []
         is_of_write = self.committed == request.sequence
         part = partial(StatementReply, self.session_id, request.sequence, version, is_of_write=is_of_write)
+        roaming = self.data.roaming
+
+        def emit_part() -> Emit:
+            nonlocal roaming
+            trail, roaming = roaming and roaming.trail_of_part(self.data, request, version), None
+            return Emit(part(columns, held, trail=trail))
+
         while True:
             try:
                 batch = next(run)
@@ -520,11 +541,11 @@ class Runner:
                 held = [*held, *batch]
                 continue
             if held:
-                yield Emit(part(columns, held))
+                yield emit_part()
                 columns = None
             held = batch
             if has_long_value(batch):  # Two of them would be in memory at once.
-                yield Emit(part(columns, held))
+                yield emit_part()
                 columns, held, batch = None, [], []
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
@@ -676,7 +697,7 @@ class Runner:
                 is_plain = isinstance(parsed.ast, ast.Insert) and parsed.ast.on_conflict is None
                 run = repeated.in_bulk(run, every, begin, begin_all if is_plain else None, context, self.data.limit_ms)
             else:
-                run = repeated.repeated(run, every, begin, begin_all, context, self.now)
+                run = repeated.repeated(run, every, begin, begin_all, context, self.clock)
         return run, prepared, context
 
     # --- the final reply ---------------------------------------------------------------------------------------------
@@ -761,6 +782,7 @@ class Runner:
             None,
             settings.effective.reported if settings.changed else None,
             self.committed == request.sequence,
+            None if data.roaming is None else data.roaming.trail(data, request, completion),
         )
 
 

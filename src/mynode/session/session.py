@@ -33,6 +33,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY, use_search_path
 from mynode.relation.roles import SUPERUSER
 from mynode.session.api import Completion, Portal, StatementRequest, TransactionStatus
+from mynode.session.arrival import arrive
 from mynode.session.autocommit import Autocommit
 from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
@@ -40,11 +41,13 @@ from mynode.session.effects import Limit
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.plans import Plans
 from mynode.session.queries import Query
+from mynode.session.roaming import Roaming
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import DATABASE
 from mynode.session.state_control import StateControl
 from mynode.session.statement import Statement
 from mynode.session.steps import SNAPSHOT, Steps, WriteResult, open_view
+from mynode.session.tickets import Ticket
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
 from mynode.session.vacuum import SKIPPED, checked_vacuum
@@ -93,6 +96,7 @@ class Session:
         random: for `random()` and generated keys, likewise.
         registry: the registry of all sessions of the node.
         user, user_id: the authenticated user.
+        ticket: given if the session roams.
 
     Invariants: one statement runs at a time. Each statement has exactly one final reply. After an error in a
     transaction, no statement runs until ROLLBACK.
@@ -108,11 +112,12 @@ class Session:
         registry: SessionRegistry,
         user: str = SUPERUSER,
         user_id: int | None = None,
+        ticket: Ticket | None = None,
     ) -> None:
         self._engine = engine
         self._random = random
         self._registry = registry
-        self.data = registry.new(user, user_id)
+        self.data = registry.new(user, user_id, None if ticket is None else Roaming(ticket, registry.seal, now, random))
         self._plans = Plans(engine, registry.plans)
         runner = Runner(session_id, engine=engine, plans=self._plans, now=now, random=random, data=self.data)
         self._runner = runner
@@ -215,6 +220,8 @@ class Session:
             or request.is_retry
             or request.state is not None
             or request.declared is not None
+            or request.draws is not None
+            or request.move is not None
             or data.advisory.is_used
         ):
             return None
@@ -268,6 +275,8 @@ class Session:
         """The rest of a pure query that has left its batch in the middle of its run."""
         error = query.error
         if query.can_go_on:
+            if self.data.tape is not None and self.data.block is None:
+                self.data.tape.value("now", lambda: query.now)
             return Statement(self._steps(query.request, query.rest()), query.variables)
         query.drop_run()
         if isinstance(error, MyNodeError) and not isinstance(error, SqlError):  # It was ended during a pause.
@@ -296,6 +305,10 @@ class Session:
         try:
             if begun is not None:
                 return (yield from begun)
+            if request.move is not None:
+                return (yield from arrive(self._runner, self._engine, request, request.move))
+            if data.roaming is not None:
+                data.roaming.begin(request)
             if data.needs_defaults and data.block is None and not self._sets_database(request):
                 yield from self._enter()
             parsed = self._engine.parse(request.sql)

@@ -9,7 +9,7 @@ import msgspec
 
 from mynode.base.errors import ConnectionFailedError, MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import SessionId
+from mynode.base.ids import SessionId, Version
 from mynode.relation.notifications import Notification as Notification
 from mynode.session.api import ErrorInfo, StatementReply
 
@@ -36,11 +36,13 @@ class Signal(Frozen):
     Attributes:
         is_listening: whether more can follow.
         ended: why the session may have missed notifications, or was terminated.
+        version: all notifications up to this version have been passed on; 0 if that is not known.
     """
 
     notifications: tuple[Notification, ...] = ()
     is_listening: bool = False
     ended: ErrorInfo | None = None
+    version: Version = 0
 
     @classmethod
     def ending(cls, why: MyNodeError) -> Signal:

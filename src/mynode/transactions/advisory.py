@@ -11,16 +11,24 @@ not go unnoticed. Each node therefore has a *revocation record* in the replicate
    `MAX_READ_SET_ITEMS` of them.
 
 Rule 3 needs clocks that run, so a paused node can break it. The others need no clock.
+
+A roaming session takes its locks to another node. The leader hands them over only if it still has them in the session's
+name, or if it has granted no advisory lock at all because the last node has not declared its own. The revocation record
+of that node must be unchanged as well. A node whose client has vanished keeps the locks for a while (`Orphaned`).
 """
 
 from __future__ import annotations
 
 from collections import Counter
+from collections.abc import Callable
 from typing import Final, TypeAlias
 
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Version
-from mynode.base.limits import MAX_READ_SET_ITEMS
+from mynode.base.limits import MAX_CARRIED_LOCKS, MAX_READ_SET_ITEMS
 from mynode.base.sql_errors import AdvisoryLocksLostError
+from mynode.base.tape import Tape
+from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, advisory_prefix, revocation_key
 from mynode.mvcc.locks import ALL_MODES, NOWAIT, SESSION_EXCLUSIVE, SESSION_MODES, Locks, Modes, covers
 from mynode.mvcc.transaction import Transaction
@@ -46,6 +54,19 @@ def is_revoked(view: ReadView, node: NodeId, since: Version) -> bool:
     return view.newest_exceeds(key, key + b"\0", since)
 
 
+class Carried(Frozen):
+    """The advisory locks of a session, as it takes them to another node. Without `since`, they are too many for that.
+
+    Attributes:
+        of_session: each key and mode, with how often it is locked.
+    """
+
+    since: Version | None = None
+    of_session: tuple[tuple[bytes, Modes, int], ...] = ()
+    of_transaction: tuple[tuple[bytes, Modes], ...] = ()
+    databases: tuple[tuple[bytes, tuple[DatabaseId, Version]], ...] = ()
+
+
 class AdvisoryLocks:
     """Those of one session. The locks that end with the transaction are in its `HeldLocks`, like any other.
 
@@ -62,8 +83,8 @@ class AdvisoryLocks:
         warnings: for the running statement's client.
     """
 
-    def __init__(self, node: NodeId, locks: HeldLocks) -> None:
-        self._node = node
+    def __init__(self, node: NodeId, locks: HeldLocks, tape: Tape | None = None) -> None:
+        self._node, self._tape = node, tape
         self._locks = locks
         self._of_transaction: dict[bytes, None] = {}
         """What the transaction has asked for, in order. After `settle`, at least the last one is held."""
@@ -98,6 +119,55 @@ class AdvisoryLocks:
         """Whether the database of one of its locks is gone."""
         dropped = tuple(prefix for prefix, database in self._databases.items() if was_dropped(view, *database))
         return bool(dropped) and any(key.startswith(dropped) for key in self._keys())
+
+    # --- moving to another node ---------------------------------------------------------------------------------------
+
+    def carried(self) -> Carried | None:
+        """The locks, after `settle`; None if there are none."""
+        if self.since is None:
+            return None
+        if len(self._counts) + len(self._of_transaction) > MAX_CARRIED_LOCKS:
+            return Carried()
+        held = self._locks.held
+        return Carried(
+            self.since,
+            tuple((*lock, count) for lock, count in self._counts.items()),
+            tuple((key, held[key]) for key in self._of_transaction if key in held),
+            tuple(self._databases.items()),
+        )
+
+    def adopt(self, node: NodeId, carried: Carried | None, view: ReadView) -> Steps[bool]:
+        """Take over all locks that the session has on that node. `view` is fresh.
+
+        Returns False if only the advisory locks of its transaction are gone, as they are after its COMMIT. Raises
+        `AdvisoryLocksLostError` if others are.
+        """
+        if carried is None:
+            if cluster_version(view) >= 4:
+                yield from self._locks.adopt(node, {}, {})
+            return True
+        if carried.since is None or cluster_version(view) < 4:
+            raise locks_lost()
+        lasting: Locks = {}
+        for key, mode, _ in carried.of_session:
+            lasting[key] = lasting.get(key, 0) | mode
+        has_all = yield from self._locks.adopt(node, lasting, dict(carried.of_transaction))
+        if not (has_all or (yield from self._locks.adopt(node, lasting, {}))):
+            raise locks_lost()
+        self.since, self.is_used, self._databases = view.version, True, dict(carried.databases)
+        self._counts = Counter({(key, mode): count for key, mode, count in carried.of_session})
+        self._of_session = set(self._counts)
+        self._of_transaction = dict.fromkeys(key for key, _ in carried.of_transaction if has_all)
+        view = yield from open_view(OpenFreshView())
+        self.is_lost = is_revoked(view, node, carried.since)
+        self.check(view)
+        return has_all
+
+    def once(self, key: bytes, modes: Modes, call: Callable[[], bool]) -> bool:
+        """The result of a call for a lock. A replay does not repeat it if no rollback would undo it."""
+        if self._tape is None or not modes & SESSION_MODES:
+            return call()
+        return self._tape.effect(key + b"%d" % modes, call)
 
     # --- the functions of SQL -----------------------------------------------------------------------------------------
 

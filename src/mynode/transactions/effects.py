@@ -6,7 +6,7 @@ from collections.abc import Generator
 from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.ids import ProposalId, Version
+from mynode.base.ids import NodeId, ProposalId, Version
 from mynode.base.invariant import unreachable
 from mynode.machine.commands import Command
 from mynode.machine.outcomes import Outcome
@@ -33,12 +33,14 @@ class OpenFreshView(Frozen):
 class Lock(Frozen):
     """Acquires locks, in their order. Result: a `ReadView` with all that their earlier holders committed, or `Busy`.
 
-    The step gets `DeadlockError`, or `LockNotAvailableError` after `timeout_ms` in a queue (0: no limit).
+    The step gets `DeadlockError`, or `LockNotAvailableError` after `timeout_ms` in a queue (0: no limit). With
+    `last_node`, it asks for `Adopt` instead.
     """
 
     holder: Holder
     locks: Locks
     timeout_ms: int
+    last_node: NodeId | None = None
 
 
 class Propose(Frozen):

@@ -7,7 +7,7 @@ from dataclasses import dataclass, field
 from itertools import islice
 from typing import Final
 
-from mynode.base.ids import SessionId
+from mynode.base.ids import NodeId, SessionId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LOCK_REQUEST_BYTES, LOCKS_PER_REQUEST
 from mynode.base.pausing import pause_if_due
@@ -174,6 +174,20 @@ class HeldLocks:
         view = yield from self._request(self.holder(), {FENCE: ACCESS_SHARE})
         self.release_to(mark)
         return view if isinstance(view, ReadView) else unreachable("nobody holds this fence exclusively")
+
+    def adopt(self, node: NodeId, lasting: Locks, of_transaction: Locks) -> Steps[bool]:
+        """Take over the session's locks from that node, if they include these advisory locks; see `Adopt`.
+
+        This node does not learn which rows those are. It holds a fence in their place, so that the end of the
+        transaction releases them.
+        """
+        passing = {FENCE: ACCESS_SHARE} | of_transaction
+        wanted = {key: passing.get(key, 0) | lasting.get(key, 0) for key in passing | lasting}
+        if isinstance((yield Lock(self.holder(), wanted, 0, node)), Busy):
+            return False
+        self._undo += [(key, 0) for key in passing]
+        self.held |= passing
+        return True
 
     def announce(self, tables: Iterable[bytes]) -> None:
         """Take ACCESS SHARE on these tables, without waiting for an answer; see `Announce`."""

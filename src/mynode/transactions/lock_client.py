@@ -18,6 +18,7 @@ from mynode.mvcc.locks import NOT_HELD, SESSION_MODES, Locks
 from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_messages import (
     Acquire,
+    Adopt,
     Announce,
     Busy,
     Deadlocked,
@@ -45,6 +46,8 @@ class _Session:
 
     def keep_grant(self) -> None:
         if self.is_granted and self.request is not None:
+            if isinstance(self.request, Adopt):  # It replaces what the session has left on this node before.
+                self.held, self.advisory = {}, set()
             held = self.held
             for key, modes in self.request.locks.items():
                 if modes := modes & ~NOT_HELD:
@@ -153,6 +156,13 @@ class LockClient:
             self._operations.append(release)
         self.is_due |= is_urgent
         return withdrawn
+
+    def release_all(self, pid: int) -> int | None:
+        """Like `release`, for all locks of a session, even those that outlast transactions."""
+        if (session := self._sessions.get(pid)) is None:
+            return None
+        asked = () if session.request is None else session.request.locks
+        return self.release(Release(pid, dict.fromkeys((*session.held, *asked), 0)), is_urgent=True)
 
     def follow(self, term: Term | None) -> None:
         """Begin a new epoch with the leader of this term; None if no leader keeps locks."""

@@ -30,11 +30,13 @@ from mynode.mvcc.locks import ACCESS_SHARE, CONFLICTS, NOWAIT, ROW_EXCLUSIVE, Lo
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Offered
 from mynode.raft.messages import Proposal
-from mynode.transactions.gate import Commit, Unapplied, commit_of, in_the_way, statements_of
+from mynode.transactions.gate import FENCE, Commit, Unapplied, commit_of, in_the_way, statements_of
 from mynode.transactions.load_probes import LoadProbes
 from mynode.transactions.lock_messages import (
     Acquire,
+    Adopt,
     Announce,
+    Busy,
     Granted,
     Hold,
     Holder,
@@ -225,6 +227,8 @@ class LockManager:
 
     def _operate(self, node: NodeId, client: _Client, operation: Operation) -> None:
         match operation:
+            case Adopt():
+                self._adopt(node, client, operation)
             case Acquire(holder, _, locks) if self._undeclared and any(key[:1] == ADVISORY for key in locks):
                 self._postponed[holder.pid] = node, client, operation
             case Acquire(holder, _, locks) if self.table.in_doubt and self._is_refused_in_doubt(locks):
@@ -235,10 +239,11 @@ class LockManager:
             case Probed():
                 self._probes.receive(operation)
             case Release(pid, kept):
-                self._postponed.pop(pid, None)
-                self._held_back.pop(pid, None)
-                self._probes.withdraw(pid)
+                for requests in self._postponed, self._held_back:
+                    if pid in requests and requests[pid][0] == node:  # The session may have moved to another.
+                        del requests[pid]
                 if (owner := client.owners.get(pid)) is not None:
+                    self._probes.withdraw(pid)
                     self.table.release(owner, kept)
                     if not owner.held:
                         self._forget(client, owner)
@@ -251,6 +256,37 @@ class LockManager:
                 self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
+
+    def _adopt(self, node: NodeId, client: _Client, request: Adopt) -> None:
+        former = list(self._by_session.get(request.holder.session, ()))
+        missing = [
+            key
+            for key, modes in request.locks.items()
+            if key[:1] == ADVISORY and not self._has_held(former, key, modes, request.last_node in self._undeclared)
+        ]
+        if missing:
+            client.answers.append(Busy(request.number, missing))
+            return
+        self._postponed.pop(request.holder.pid, None)
+        self._held_back.pop(request.holder.pid, None)
+        self._probes.withdraw(request.holder.pid)
+        taken = dict(request.locks)
+        for each in former:
+            for key, modes in each.held.items():
+                if key[:1] not in (ADVISORY, LOADS, FENCE):
+                    taken[key] = taken.get(key, 0) | modes
+            self.table.release(each, dict.fromkeys(each.held, 0))
+            self._forget(self._clients[each.node], each)
+        self.table.granted = [each for each in self.table.granted if each[0] not in former]
+        self.table.hold(owner := self._owner(node, client, request.holder), taken)
+        self.table.granted.append((owner, request))
+
+    def _has_held(self, owners: list[Owner], key: bytes, modes: Modes, is_undeclared: bool) -> bool:
+        """Whether nobody but these owners of one session can have had the advisory lock."""
+        others = (other for other in self.table.holders_of(key) if other not in owners)
+        if any(other.held[key] & CONFLICTS[modes] for other in others):
+            return False
+        return is_undeclared or any(owner.held.get(key, 0) & modes == modes for owner in owners)
 
     def _acquire(self, owner: Owner, request: Acquire) -> None:
         probes = self._probes

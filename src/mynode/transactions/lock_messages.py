@@ -9,7 +9,7 @@ from __future__ import annotations
 from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, ProposalId, SessionId, Term
+from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.machine.outcomes import stored_outcome
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.view import ReadView
@@ -82,7 +82,16 @@ class Probed(Frozen, tag=5):
     keys: list[bytes]
 
 
-Operation: TypeAlias = Acquire | Release | Hold | Announce | Probed
+class Adopt(Acquire, tag=6):
+    """The session has come from `last_node`, and takes over what it holds there. From cluster version 4 on.
+
+    It never waits. The answer is `Busy` unless the session has held the advisory ones of `locks` all along.
+    """
+
+    last_node: NodeId
+
+
+Operation: TypeAlias = Acquire | Release | Hold | Announce | Probed | Adopt
 
 
 class LockRequests(Frozen, tag=80):

@@ -25,6 +25,7 @@ from mynode.actors.protocol import (
     LookAtLocks,
     NewLeader,
     OfferProposals,
+    Orphaned,
     ProposalTurnedAway,
     RaftMessage,
     SessionsWait,
@@ -49,10 +50,11 @@ from mynode.raft.events import PeerIntroduced
 from mynode.session.steps import Steps
 from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_client import LockClient
-from mynode.transactions.lock_manager import LockManager, Revocation
+from mynode.transactions.lock_manager import SILENCE_TICKS, LockManager, Revocation
 from mynode.transactions.lock_messages import (
     EPOCH_BITS,
     Acquire,
+    Adopt,
     Announce,
     Busy,
     Deadlocked,
@@ -129,6 +131,8 @@ class LocksActor:
         self._leader: NodeId | None = None
         self._unreachable: set[NodeId] = set()
         self._asks: dict[int, _Ask] = {}
+        self._orphans: dict[int, int] = {}
+        """By process id, for how many more ticks the locks of a session that has gone are kept."""
         self._number = 0
         self._leaderless_ticks = 0
         self._is_ticking = False
@@ -168,7 +172,12 @@ class LocksActor:
                 if manager is not None and manager.term == term:
                     manager.appended(proposals, last_index, self._access.newest_view)
             case LockAsk(lock, reply):
-                if next(iter(lock.locks))[:1] == ADVISORY and self._client.advisory_locks() >= MAX_ADVISORY_LOCKS:
+                if lock.last_node is not None:
+                    self._number += 1
+                    self._asks[self._number] = _Ask(reply, 0)
+                    self._orphans.pop(lock.holder.pid, None)
+                    self._client.acquire(Adopt(lock.holder, self._number, lock.locks, lock.last_node))
+                elif next(iter(lock.locks))[:1] == ADVISORY and self._client.advisory_locks() >= MAX_ADVISORY_LOCKS:
                     reply.answer(_too_many_advisory_locks())
                 else:
                     self._number += 1
@@ -180,6 +189,8 @@ class LocksActor:
                         self._client.announce(release, is_urgent=is_urgent)
                     else:
                         self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
+            case Orphaned(pid):
+                self._orphans[pid] = SILENCE_TICKS
             case LookAtLocks(question, reply):
                 reply.answer(report(manager, question) if manager is not None and manager.is_open else NotHere())
             case LocksFromPeer(sender, received):
@@ -226,7 +237,7 @@ class LocksActor:
                 self._send(node, message)
             if not self._client.is_due:
                 break
-        needs_ticks = self._client.needs_ticks or (self._manager is not None and self._manager.needs_ticks)
+        needs_ticks = self._client.needs_ticks or self._orphans or (self._manager and self._manager.needs_ticks)
         if needs_ticks and not self._is_ticking:
             self._is_ticking = True
             self._alarms.set(self._post_tick, trio.current_time() + TICK_S)
@@ -325,6 +336,9 @@ class LocksActor:
     def _tick(self) -> None:
         self._is_ticking = False
         self._client.tick()
+        for pid in [pid for pid, left in self._orphans.items() if not left]:
+            self._asks.pop(self._client.release_all(pid) or 0, None)
+        self._orphans = {pid: left - 1 for pid, left in self._orphans.items() if left}
         if self._manager is not None:
             self._manager.tick()
         if self._client.advisory_locks():

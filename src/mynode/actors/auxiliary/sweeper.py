@@ -2,12 +2,15 @@
 
 from __future__ import annotations
 
+from math import inf
 from random import Random
 from typing import Final
 
 import structlog
 import trio
 
+from mynode.actors.plumbing.cluster_client import ClusterClient
+from mynode.actors.plumbing.cluster_messages import ListBackends
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.own_statements import run_own_statement
@@ -18,6 +21,7 @@ from mynode.base.ids import NodeId
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.data import SessionRegistry
+from mynode.session.roaming import ROAMING_SCHEMAS, pid_of_schema
 
 log = structlog.get_logger(__name__)
 
@@ -30,6 +34,9 @@ class SweeperActor:
     The name of such a schema contains the id of its session's node. This node drops the schemas with its own id that
     none of its sessions uses, which after a crash means all of them. It also drops the schemas of former members.
 
+    The schema of a roaming session belongs to no node. The node on which the session gives it up drops it. If the
+    client has vanished instead, the leader does, once no node has had the session for two minutes.
+
     Schemas are dropped with ordinary SQL. A failed attempt is repeated a minute later.
     """
 
@@ -40,6 +47,7 @@ class SweeperActor:
         inbox: Inbox[WakeUp],
         registry: SessionRegistry,
         front: SessionPort,
+        client: ClusterClient,
         newest: NewestView,
         raft: PublishedRaft,
         random: Random,
@@ -47,6 +55,9 @@ class SweeperActor:
         self._node_id = node_id
         self._registry = registry
         self._front = front
+        self._client = client
+        self._missed: dict[str, float] = {}
+        """Since when the session of a roaming schema has not been found."""
         self._newest = newest
         self._raft = raft
         self._random = random
@@ -55,13 +66,27 @@ class SweeperActor:
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
         while True:
-            for database, schema in list(temporary_schemas(self._newest.value)):
+            schemas = list(temporary_schemas(self._newest.value))
+            await self._look_for_sessions([schema for _, schema in schemas if schema.startswith(ROAMING_SCHEMAS)])
+            for database, schema in schemas:
                 if self._is_left(schema):
                     await self._drop(database, schema)
             with trio.move_on_after(INTERVAL_S):
                 await self._inbox.drain()
 
+    async def _look_for_sessions(self, schemas: list[str]) -> None:
+        self._registry.abandoned.intersection_update(schemas)
+        if not (schemas and self._raft.leads):
+            self._missed = {}
+            return
+        elsewhere = await self._client.list_backends(ListBackends(None))
+        pids, now = {row.pid for row in elsewhere} | self._registry.backends.by_pid.keys(), trio.current_time()
+        self._missed = {each: self._missed.get(each, now) for each in schemas if pid_of_schema(each) not in pids}
+
     def _is_left(self, schema: str) -> bool:
+        if schema.startswith(ROAMING_SCHEMAS):
+            missed_s = trio.current_time() - self._missed.get(schema, inf)
+            return schema in self._registry.abandoned or missed_s >= 2 * INTERVAL_S
         node = int(schema.removeprefix(f"{TEMPORARY}_").partition("_")[0])
         if node == self._node_id:
             return not self._registry.has_temporary(schema)

@@ -38,7 +38,7 @@ from mynode.relation.counter_records import (
     CounterRequest,
     WriteState,
 )
-from mynode.session.backends import node_of
+from mynode.session.backends import may_be_on
 from mynode.sql.functions.backends import BackendRow, OpenIndexes
 from mynode.sql.functions.lock_questions import LockQuestion
 
@@ -52,8 +52,8 @@ _NOT_HERE: Final = NotHere()
 
 
 def peers_for(pid: int | None, here: NodeId, membership: Membership) -> list[NodeId]:
-    """The other members; with a process id, only the one that may have its session."""
-    return [peer for peer in membership.members if peer != here and (pid is None or peer == node_of(pid))]
+    """The other members; with a process id, only those that may have its session."""
+    return [peer for peer in membership.members if peer != here and (pid is None or may_be_on(pid, peer))]
 
 
 class ClusterClient:
@@ -91,8 +91,17 @@ class ClusterClient:
         request: RequestBody = signal
         if not signal.terminates and cluster_version(self._access.newest_view) >= 4:
             request = CancelBackend(signal.pid, signal.secret, self._now_ms() + 1000 * _CANCEL_VALID_S)
-        answer = await self.ask(node_of(signal.pid), request, _CANCEL_VALID_S + ANSWER_PATIENCE_S)
-        return answer == Signalled(was_found=True)
+
+        async def ask(node: NodeId) -> None:
+            if await self.ask(node, request, _CANCEL_VALID_S + ANSWER_PATIENCE_S) == Signalled(was_found=True):
+                nursery.cancel_scope.cancel()
+                found.append(node)
+
+        found: list[NodeId] = []
+        async with trio.open_nursery() as nursery:
+            for node in self.peers_for(signal.pid):
+                nursery.start_soon(ask, node)
+        return bool(found)
 
     def peers_for(self, pid: int | None) -> list[NodeId]:
         """See `peers_for`."""
@@ -102,8 +111,10 @@ class ClusterClient:
         """Whether this is another node, and a replica."""
         return node != self._node_id and node in self._raft.membership.replicas
 
-    async def ask_all(self, request: FindOldest | FindOpenIndexes | Compact) -> dict[NodeId, Result]:
-        """The answers of this node and of all others; `NotHere` for those that are silent.
+    async def ask_all(
+        self, request: FindOldest | FindOpenIndexes | Compact | ListBackends, pid: int | None = None
+    ) -> dict[NodeId, Result]:
+        """The answers of all nodes, or of those that may have this session; `NotHere` for those that are silent.
 
         A silent replica is left out. It is asked again each time, but nobody waits for it until it has answered.
         """
@@ -119,8 +130,9 @@ class ClusterClient:
                 self._requests.offer(FoundSilent(frozenset({node})))
 
         async with trio.open_nursery() as nursery:
-            for node in (self._node_id, *self.peers_for(None)):
-                nursery.start_soon(ask, node)
+            for node in (self._node_id, *self.peers_for(pid)):
+                if pid is None or may_be_on(pid, node):
+                    nursery.start_soon(ask, node)
         return answers
 
     async def open_indexes(self, request: FindOpenIndexes) -> list[OpenIndexes]:

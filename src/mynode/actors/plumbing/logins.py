@@ -20,6 +20,7 @@ from __future__ import annotations
 
 import hmac
 import os
+import secrets
 from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
@@ -33,10 +34,11 @@ from mynode.actors.plumbing.ports import SessionPort
 from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.certificates import user_of
 from mynode.base.security.cluster_token import ClusterToken
-from mynode.base.security.scram import SALT_BYTES, Verifier
+from mynode.base.security.scram import SALT_BYTES, ServerExchange, Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached
 
@@ -203,6 +205,44 @@ class Logins:
     def _nobodys(self, name: str) -> Verifier:
         """A verifier that accepts no password. Its salt is always the same, like that of a real user."""
         return Verifier.of_nobody(hmac.digest(self._secret, name.encode(), "sha256")[:SALT_BYTES])
+
+
+class Login:
+    """One login, by SCRAM unless it needs no password. Its methods raise `NotProvenError` or `ProtocolViolationError`.
+
+    Attributes:
+        role: the name of the role, once the client has proved that it is the user.
+    """
+
+    def __init__(self, logins: Logins, caller: Caller, user: str) -> None:
+        self._logins, self._caller, self._user = logins, caller, user
+        self._verifier: Verifier | None = None
+        self._exchange: ServerExchange | None = None
+        self.role = ""
+
+    async def needs_password(self) -> bool:
+        """The first step. If it returns True, `first` and `last` follow. Raises `NoQuorumError`."""
+        await self._logins.catch_up()
+        admitted = await self._logins.admit(self._caller, self._user)
+        if isinstance(admitted, str):
+            self.role = admitted
+        else:
+            self._verifier = admitted
+        return not self.role
+
+    async def first(self, message: str, end_point: bytes | None = None, *, is_bound: bool = False) -> str:
+        """See `ServerExchange`."""
+        verifier = self._verifier or unreachable("a password is needed")
+        self._exchange = ServerExchange(verifier, secrets.token_urlsafe(), end_point, is_bound)
+        return self._exchange.first(message)
+
+    async def last(self, message: str) -> str:
+        """See `ServerExchange`."""
+        proof = (self._exchange or unreachable("the exchange has begun")).last(message)
+        if proof is None or self._verifier is None:
+            raise await self._logins.refusal(self._caller, self._user)
+        self.role = await self._logins.name_of(self._caller, self._user, self._verifier)
+        return proof
 
 
 def _find(roles: Roles, name: str) -> Role | None:

@@ -139,6 +139,7 @@ class OpenSession:
         self.is_holding = False
         self._data, self.locks = session.data, session.data.locks
         self.ending: MyNodeError | None = None
+        self._is_orphan = False
         self._copied_at = -inf
         """When its COPY was last found to wait for data."""
         self._first_version: Version = 0
@@ -210,7 +211,8 @@ class OpenSession:
         """Send the locks that the session has released. Call this before the session waits or replies."""
         locks = self.locks
         if locks.releases:
-            self._access.unlock(locks.releases)
+            if not self._is_orphan:
+                self._access.unlock(locks.releases)
             locks.releases = []
 
     def end(self, now: float, request: StatementRequest, reply: StatementReply | None) -> None:
@@ -294,10 +296,19 @@ class OpenSession:
         self.ending = terminated()
         self._wake()
 
+    def detach(self) -> None:
+        """The session will end here. If it may go on elsewhere with advisory locks, it releases nothing any more."""
+        data = self._data
+        has_locks = data.advisory.since is not None or (data.roaming is not None and data.roaming.keeps_locks)
+        self._is_orphan |= has_locks and data.may_go_on_elsewhere
+
     def close(self) -> None:
         """End the session, and release all that it holds."""
+        self.detach()
         self.session.end()
         self.send_releases()
+        if self._is_orphan:
+            self._access.orphan(self.locks.pid)
         if self.seat is not None:
             self.seat.rest(0)
             self._scheduler.leave(self.seat)

@@ -31,6 +31,10 @@ from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
 from mynode.transactions.lock_messages import LockMessage
 
+if TYPE_CHECKING:
+    from mynode.actors.plumbing.logins import Caller, Logins
+    from mynode.actors.plumbing.relay import Relay
+
 
 class NodeIdentity(Frozen):
     """A node's id and its cluster. Nodes refuse frames from other clusters, or for other nodes."""
@@ -90,7 +94,24 @@ class ClientConnection(Protocol):
         """The client has gone: close its sessions and cancel their statements. May be called twice."""
 
 
-class SessionPort(Protocol):
+class SessionSource(Protocol):
+    """Where a client of PostgreSQL's protocol gets its session: at a node, or through a proxy."""
+
+    def connect(self, user: str) -> ClientConnection:
+        """Open the connection of an authenticated user."""
+
+    async def is_superuser(self, role: str) -> bool:
+        """Whether the session's current role, which has this name, is a superuser."""
+
+
+class Submitter(Protocol):
+    """Takes the statements of many connections at once."""
+
+    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
+        """Like `ClientConnection.submit`, for one statement of each of many connections."""
+
+
+class SessionPort(SessionSource, Submitter, Protocol):
     """Accepts clients; implemented by `actors.shared.entrance`."""
 
     @property
@@ -109,8 +130,8 @@ class SessionPort(Protocol):
         Once this returns, no later statement can be cancelled by it.
         """
 
-    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
-        """Like `ClientConnection.submit`, for one statement of each of many connections."""
+    def relay(self, logins: Logins, caller: Caller, user: str | None) -> Relay:
+        """Open a stream of roaming sessions for this user, or for a proxy if that is None. Raises like `connect`."""
 
     def connect(self, user: str, *, with_members: bool = False) -> ClientConnection:
         """Open a client connection for an authenticated user.

@@ -43,7 +43,6 @@ from mynode.mvcc.keyspace import DatabaseId
 from mynode.mvcc.slots import Position, Slot, all_slots, check_valid, current_position, existing, find_slot
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
-from mynode.session.backends import node_of
 from mynode.session.system_settings import slot_limit_bytes
 
 _NAME: Final = re.compile(rf"[a-z0-9_]{{1,{MAX_IDENTIFIER_BYTES}}}")
@@ -187,10 +186,11 @@ class SlotClient:
         """Whether its holder is alive; None if that session's node does not answer."""
         if not slot.holder:
             return False
-        answer = await self._client.ask(node_of(slot.holder), ListBackends(slot.holder))
-        if not isinstance(answer, BackendList):
-            return None
-        return any(slot.is_held_by(row.pid, row.backend_start) for row in answer.rows)
+        answers = (await self._client.ask_all(ListBackends(slot.holder), slot.holder)).values()
+        rows = [row for answer in answers if isinstance(answer, BackendList) for row in answer.rows]
+        if any(slot.is_held_by(row.pid, row.backend_start) for row in rows):
+            return True
+        return False if answers and all(isinstance(answer, BackendList) for answer in answers) else None
 
     async def drop(self, known: Slot) -> None:
         """Drop the slot, unless it is gone. Raises `ObjectInUseError` if another session has taken it meanwhile."""

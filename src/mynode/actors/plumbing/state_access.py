@@ -16,6 +16,7 @@ from mynode.actors.protocol import (
     LockAsk,
     LocksMessage,
     OpenViews,
+    Orphaned,
     ProposeAsk,
     RaftMessage,
     ReadAsk,
@@ -132,6 +133,10 @@ class StateAccess:
     def unlock(self, releases: list[tuple[Release | Announce, bool]]) -> None:
         """Send the `HeldLocks.releases` of a session."""
         self._locks.post(Unlock(releases))
+
+    def orphan(self, pid: int) -> None:
+        """See `Orphaned`."""
+        self._locks.post(Orphaned(pid))
 
     async def propose(
         self, command: Command, outcome: Reply[Outcome | TurnedAway], deadline: float, trace: ProposalId | None = None

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from random import Random
 
 import trio
 
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.connection import Connection, FrontConnection
+from mynode.actors.plumbing.logins import Caller, Logins
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import ClientConnection
 from mynode.actors.plumbing.published import Published, PublishedRaft
+from mynode.actors.plumbing.relay import Guest, Relay
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import (
@@ -22,23 +25,27 @@ from mynode.actors.protocol import (
     Submit,
     SubmitEach,
 )
-from mynode.base.errors import NoQuorumError, ShuttingDownError
-from mynode.base.ids import NodeId
+from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
+from mynode.base.ids import NodeId, SessionId
 from mynode.base.invariant import invariant
 from mynode.mvcc.view import ReadView
 from mynode.relation.roles import SUPERUSER, Roles, id_of
 from mynode.session.api import (
+    KnownMembers,
     SessionRequest,
     StatementRequest,
 )
+from mynode.session.data import SessionRegistry
+from mynode.session.relay import Pong
 
 
 class Entrance:
-    """The node's `SessionPort`.
+    """The node's `SessionPort`, and the `Lobby` of its relays.
 
     Args:
         session_count: as rpc_front publishes it.
         roles_in: returns the roles of a view.
+        refusal: see `RpcFrontActor`.
     """
 
     def __init__(
@@ -52,7 +59,12 @@ class Entrance:
         slots: SlotClient,
         session_count: Published[int],
         roles_in: Callable[[ReadView], Roles],
+        registry: SessionRegistry,
+        refusal: Callable[[], MyNodeError | None],
+        random: Random,
     ) -> None:
+        self.registry, self.random, self._refusal = registry, random, refusal
+        self.guests: dict[SessionId, Guest] = {}
         self._node_id = node_id
         self._front = front
         self._access = access
@@ -61,8 +73,8 @@ class Entrance:
         self.slots = slots
         self._session_count = session_count
         self._roles_in = roles_in
-        self._followers: set[Connection] = set()
-        """The connections that want to hear of changes of the members."""
+        self._followers: dict[Callable[[KnownMembers], None], None] = {}
+        """Those who want to hear of changes of the members."""
         self._controls: dict[Connection, list[SessionRequest]] = {}
         """The list in each connection's last `GatheredControls`."""
         self._is_closed = False
@@ -70,8 +82,8 @@ class Entrance:
     async def run(self) -> None:
         """Tell clients when the members change, until cancelled."""
         async for members in self._raft.known_members.eventual_values():
-            for connection in self._followers:
-                connection.tell(members)
+            for tell in self._followers:
+                tell(members)
 
     @property
     def session_count(self) -> int:
@@ -82,6 +94,34 @@ class Entrance:
         """See `SessionPort.roles`."""
         return self._roles_in(await self._access.open_fresh_view() if fresh else self._access.newest_view)
 
+    def known_roles(self) -> Roles:
+        """See `Lobby`."""
+        return self._roles_in(self._access.newest_view)
+
+    async def is_superuser(self, role: str) -> bool:
+        """See `SessionSource`."""
+        found = self.known_roles().get(role)
+        return found is not None and found.is_superuser
+
+    def pong(self) -> Pong:
+        """See `Lobby`."""
+        raft, version = self._raft, self._access.newest_view.version
+        is_ready = raft.leader_id is not None and self._refusal() is None
+        return Pong(self._node_id, version, is_ready, raft.leads, self._node_id in raft.membership.replicas)
+
+    def follow_members(self, tell: Callable[[KnownMembers], None], *, follows: bool) -> None:
+        """See `Lobby`."""
+        if follows:
+            self._followers[tell] = None
+            tell(self._raft.known_members.value)
+        else:
+            self._followers.pop(tell, None)
+
+    def relay(self, logins: Logins, caller: Caller, user: str | None) -> Relay:
+        """A new relay; see `Relay`. Raises like `connect`."""
+        self.check_open()
+        return Relay(self, logins, caller, user)
+
     def connect(self, user: str = SUPERUSER, *, with_members: bool = False) -> FrontConnection:
         """A new client connection; see `SessionPort.connect`.
 
@@ -89,20 +129,27 @@ class Entrance:
             ShuttingDownError: the node is stopping.
             NoQuorumError: the node is still joining the cluster, and may be far behind.
         """
+        self.check_open()
+        connection = FrontConnection(self.submit, self.closed, user)
+        if user != SUPERUSER:
+            connection.user_id = id_of(self.known_roles(), user)
+        if with_members:
+            self.follow_members(connection.tell, follows=True)
+        return connection
+
+    def check_open(self) -> None:
+        """Raises the errors of `connect`."""
         if self._is_closed:
             raise ShuttingDownError.of_node()
         membership = self._raft.membership
         if self._node_id not in membership.voters and self._node_id not in membership.replicas:
             raise NoQuorumError("this node has not joined the cluster yet", hint="Use another node.")
-        connection = FrontConnection(self._submit, self._closed, user)
-        if user != SUPERUSER:
-            connection.user_id = id_of(self._roles_in(self._access.newest_view), user)
-        if with_members:
-            self._followers.add(connection)
-            connection.tell(self._raft.known_members.value)
-        return connection
 
-    def _submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
+    def offer(self, statements: Sequence[tuple[Connection, StatementRequest]]) -> bool:
+        """See `Lobby`."""
+        return self._front.offer(SubmitEach(statements))
+
+    def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         """Returns the requests if the inbox is full. Those to cancel or close still arrive; no client repeats them."""
         if self._front.offer(Submit(connection, requests)):
             return ()
@@ -124,8 +171,9 @@ class Entrance:
         """See `SessionPort.cancel_elsewhere`."""
         await self._client.cancel_elsewhere(pid, secret)
 
-    def _closed(self, connection: Connection) -> None:
-        self._followers.discard(connection)
+    def closed(self, connection: Connection) -> None:
+        """See `Lobby`."""
+        self._followers.pop(connection.tell, None)
         self._controls.pop(connection, None)
         self._front.post(Disconnect(connection))
 

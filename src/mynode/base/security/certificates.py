@@ -75,9 +75,9 @@ class Certificates:
         self._kept: dict[Callable[[], ssl.SSLContext], tuple[object, ssl.SSLContext]] = {}
         self._throttle = LogThrottle()
 
-    def for_clients(self) -> ssl.SSLContext:
+    def for_clients(self, protocol: str = GRPC) -> ssl.SSLContext:
         """The context for connections to a node. Raises `ConfigError` if the files cannot be used."""
-        return self._current(self._make_for_clients)
+        return self._current(self._make_for_clients) if protocol == GRPC else self._make_for_clients(protocol)
 
     def for_server(self) -> ssl.SSLContext:
         """The context for the connections that a node accepts. Raises `ConfigError` if the files cannot be used.
@@ -91,9 +91,9 @@ class Certificates:
         context = self.for_server()
         return expiry_warnings(context.pem, context.ca_pem, now) if isinstance(context, ServerContext) else ()
 
-    def _make_for_clients(self) -> ssl.SSLContext:
+    def _make_for_clients(self, protocol: str = GRPC) -> ssl.SSLContext:
         context = self._loaded(ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT))
-        context.set_alpn_protocols([GRPC])
+        context.set_alpn_protocols([protocol])
         return context
 
     def _make_for_server(self) -> ssl.SSLContext:

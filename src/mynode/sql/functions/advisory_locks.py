@@ -24,12 +24,14 @@ def _key(context: BackendContext, numbers: tuple[int, ...]) -> bytes:
 
 def _lock(modes: Modes, context: BackendContext, *numbers: int) -> bool | str:
     context.transaction.notes.is_explicit = True
-    is_held = in_place(context.backend().advisory().lock(_key(context, numbers), modes))
+    advisory, key = context.backend().advisory(), _key(context, numbers)
+    is_held = advisory.once(key, modes, lambda: in_place(advisory.lock(key, modes)))
     return is_held if modes & NOWAIT else ""
 
 
 def _unlock(mode: Modes, context: BackendContext, *numbers: int) -> bool:
-    return context.backend().advisory().unlock(_key(context, numbers), mode)
+    advisory, key = context.backend().advisory(), _key(context, numbers)
+    return advisory.once(key + b"unlock", mode, lambda: advisory.unlock(key, mode))
 
 
 def _unlock_all(context: SystemContext) -> str:

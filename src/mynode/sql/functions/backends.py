@@ -77,6 +77,9 @@ class Advisory(Protocol):
     def unlock(self, key: bytes, mode: int) -> bool:
         """Release a lock."""
 
+    def once(self, key: bytes, modes: int, call: Callable[[], bool]) -> bool:
+        """Make one of these calls, unless the statement is a replay."""
+
 
 class NodeStatistics(Protocol):
     """What the session's node has counted since it `started`; see `session.statistics.Statistics`."""

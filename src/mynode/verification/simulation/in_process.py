@@ -17,8 +17,10 @@ from trio.testing import memory_stream_pair, memory_stream_pump
 from trio_util import move_on_when, wait_any
 
 from mynode.actors.plumbing.connection import FrontConnection
+from mynode.actors.plumbing.logins import Caller, Logins
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.actors.plumbing.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
+from mynode.actors.plumbing.relay import Relay
 from mynode.base.address import Address
 from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import (
@@ -42,7 +44,10 @@ from mynode.base.process.memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
 from mynode.postgres.server import PostgresServer
+from mynode.rpc.relay_codec import ClientCodec, NodeCodec
+from mynode.rpc.session_codec import pack_batch
 from mynode.session.api import KnownMembers, Row, SessionRequest, StatementReply, StatementRequest
+from mynode.session.relay import RelayReply, RelayRequest
 from mynode.storage.pages import PageEngine
 from mynode.verification.simulation.recording import Recorder
 
@@ -267,12 +272,12 @@ class _ClientTransport(Frozen):
 
     async def connect(self) -> _ClientStream:
         await trio.sleep(LATENCY_S)
-        connection = self._node().front.connect(with_members=True)
+        connection = self.running_node().front.connect(with_members=True)
         return _ClientStream(self, connection, self.cluster.disconnected(self.node_id))
 
     async def status(self) -> NodeStatus:
         await self.wait_for_delivery()
-        return await self._node().status()
+        return await self.running_node().status()
 
     async def wait_for_delivery(self) -> None:
         """Wait for the network latency of a reply, and for as long as the node is muted."""
@@ -283,11 +288,70 @@ class _ClientTransport(Frozen):
                 return
             await trio.sleep(MUTE_POLL_S)
 
-    def _node(self) -> Node:
+    def running_node(self) -> Node:
+        """Raises `ConnectionFailedError` if it is down."""
         node = self.cluster.nodes.get(self.node_id)
         if node is None:
             raise ConnectionFailedError(f"node {self.node_id} is down")
         return node
+
+
+class _RelayStream:
+    """Like `_ClientStream`, for a relay. Its messages are encoded, since the two ends must share no object."""
+
+    def __init__(self, transport: _ClientTransport, relay: Relay, *, is_for_proxy: bool) -> None:
+        self._transport, self._relay, self._lost = transport, relay, transport.cluster.disconnected(transport.node_id)
+        self._here, self._there = ClientCodec(), NodeCodec(is_for_proxy=is_for_proxy, refuse=relay.refuse)
+
+    async def run(self) -> None:
+        async with move_on_when(self._lost.wait):
+            await self._relay.run()
+        self._relay.close()
+
+    async def send(self, requests: Sequence[RelayRequest]) -> None:
+        cluster, node_id = self._transport.cluster, self._transport.node_id
+        await trio.sleep(LATENCY_S)
+        await cluster.network.wait_while_paused(node_id)
+        self._relay.submit(self._there.decode(pack_batch(list(map(self._here.encode, requests)))))
+        if any(type(each) is StatementRequest for each in requests):
+            cluster.hang_up_by_chance(node_id)
+
+    async def receive(self) -> Sequence[RelayReply | KnownMembers]:
+        replies, members = await self._relay.replies(), self._relay.take_members()
+        batch = pack_batch(self._there.encode(replies))
+        await self._transport.wait_for_delivery()
+        if self._lost.is_set() or not (replies or members):
+            raise ConnectionFailedError("the connection is lost")
+        return [*filter(None, [members]), *self._here.decode(batch)]
+
+    async def close(self) -> None:
+        await trio.sleep(LATENCY_S)
+        self._relay.close()
+
+
+class _RelayTransport(Frozen):
+    """Like `_ClientTransport`, for the relays of a proxy, or for those of this user."""
+
+    cluster: InProcessCluster
+    node_id: NodeId
+    nursery: trio.Nursery
+    user: str | None = None
+
+    @property
+    def address(self) -> str:
+        return self.cluster.address(self.node_id)
+
+    async def connect(self) -> _RelayStream:
+        plain = _ClientTransport(self.cluster, self.node_id)
+        await plain.wait_for_delivery()
+        front = plain.running_node().front
+        relay = front.relay(Logins(front, trusts_network=True), Caller("", is_here=False), self.user)
+        stream = _RelayStream(plain, relay, is_for_proxy=self.user is None)
+        self.nursery.start_soon(stream.run)
+        return stream
+
+    async def status(self) -> NodeStatus:
+        return await _ClientTransport(self.cluster, self.node_id).status()
 
 
 class InProcessCluster:
@@ -354,6 +418,14 @@ class InProcessCluster:
     def transport(self, address: str) -> Transport:
         """The transport to the node at `address`."""
         return _ClientTransport(self, Address.parse(address).port)
+
+    def relay_transports(self) -> Sequence[Transport]:
+        """Like `transports`, for `open_proxy`."""
+        return [self.relay_transport(self.address(node_id)) for node_id in self.disks]
+
+    def relay_transport(self, address: str) -> Transport:
+        """Like `transport`, for a proxy. The nodes trust its clients until the superuser has a password."""
+        return _RelayTransport(self, Address.parse(address).port, self._nursery)
 
     async def connect_postgres(self) -> trio.abc.Stream:
         """Connect to a random node with PostgreSQL's protocol. Raises `OSError` if none runs."""
@@ -431,6 +503,7 @@ class InProcessCluster:
             sleep=clock.sleep,
             run_blocking=clock.run_blocking,
             memory=self._memory,
+            secret=b"in process",
         )
         node = Node(
             NodeIdentity("test", node_id),

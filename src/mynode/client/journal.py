@@ -1,0 +1,181 @@
+"""What a client keeps so that its session can go on at another node. Sync, without I/O or a clock.
+
+That is the session's ticket (`session.tickets`) and, for an open transaction, each statement with its draws
+(`base.tape`) and a digest of its answer. If a replay gives the same digests, the client has been told nothing that is
+not true of the new run. It does not matter what else differs.
+"""
+
+from __future__ import annotations
+
+from dataclasses import dataclass
+from hashlib import blake2b
+from typing import Final, Protocol
+
+from mynode.base.frozen import Frozen, replace
+from mynode.base.ids import SessionId, Version
+from mynode.base.limits import ALL_JOURNALS_BYTES, JOURNAL_BYTES
+from mynode.session.api import Move, Replay, Row, StatementReply, StatementRequest, Trail, TransactionStatus
+from mynode.session.relay import NamesUpdate
+from mynode.values.packing import pack
+from mynode.values.sizes import estimated_bytes
+
+FAILING: Final = "!"
+"""A text that is not SQL. It fails a transaction, and does nothing else."""
+_BY_CIRCUMSTANCE: Final = ("08", "25", "40", "53", "55", "57", "58", "72")
+"""The classes of errors that tell nothing about the data, and that a replay would not meet again."""
+_ENTRY_BYTES: Final = 400
+_NO_TRAIL: Final = Trail()
+
+
+class Names(Protocol):
+    """What a proxy's client has named when it sends a statement. It is immutable."""
+
+    @property
+    def size_bytes(self) -> int:
+        """About how much memory it takes besides what it shares with others."""
+
+    def since(self, told: Names | None, session_id: SessionId) -> NamesUpdate:
+        """The message for a node that knows other names, or none."""
+
+
+class Digest:
+    """A hash of the replies to one statement. It does not depend on how the rows fall into parts."""
+
+    __slots__ = ("_hash", "rows")
+
+    def __init__(self) -> None:
+        self._hash = blake2b(digest_size=16)
+        self.rows = 0
+
+    def add(self, reply: StatementReply, most_rows: int | None = None) -> None:
+        """Add the reply's columns, and all its rows or the first ones."""
+        if reply.columns:
+            self._hash.update(pack([(each.name, each.type_name) for each in reply.columns]))
+        if rows := reply.rows[:most_rows]:
+            header_bytes = 1 if len(rows) < 16 else 3 if len(rows) < 2**16 else 5
+            self._hash.update(memoryview(pack(rows))[header_bytes:])
+            self.rows += len(rows)
+
+    def value(self) -> bytes:
+        """The hash of what was added."""
+        return self._hash.digest()
+
+    def ending(self, reply: StatementReply) -> bytes:
+        """The hash of the whole answer, given its final reply."""
+        self.add(reply)
+        if (done := reply.completion) is not None:
+            types = reply.parameter_types and [each.oid for each in reply.parameter_types]
+            self._hash.update(pack((done.tag, done.runs, done.counts, [each.message for each in done.notices], types)))
+        elif reply.error is not None:
+            self._hash.update(pack((reply.error.sqlstate, reply.error.message, reply.error.detail)))
+        return self.value()
+
+
+class Entry(Frozen):
+    """A statement to replay. Without a digest, it only has to fail."""
+
+    request: StatementRequest
+    names: Names | None
+    digest: bytes | None
+
+
+@dataclass(slots=True)
+class Budget:
+    """The memory that the journals of a process may still use."""
+
+    left_bytes: int = ALL_JOURNALS_BYTES
+
+
+class Journal:
+    """The journal of one session.
+
+    Attributes:
+        holdings: the trail of the newest ticket.
+        heard: the session has all notifications up to this version.
+        is_open: whether the session is in a transaction, failed or not.
+        entries: the statements of that transaction; None if it cannot be replayed.
+
+    Invariant: the entries take at most `JOURNAL_BYTES`, which are subtracted from the budget.
+    """
+
+    def __init__(self, ticket: bytes, budget: Budget) -> None:
+        self._budget = budget
+        self.holdings = Trail(ticket=ticket)
+        self.heard: Version = 0
+        self.is_open = False
+        self.entries: list[Entry] | None = None
+        self._opening: bytes | None = None
+        self._numbers = self._numbers_at_opening = b""
+        self._size_bytes = 0
+
+    def move(self, unanswered: int, floor: Version) -> Move:
+        """What brings the session to a node."""
+        numbers = self._numbers, self._numbers_at_opening
+        return Move(self.holdings.ticket or b"", self._opening, *numbers, unanswered, floor, self.heard)
+
+    def follow(self, trail: Trail | None) -> None:
+        """Take the session's state from any final reply, even from that to a replay."""
+        if trail is not None:
+            if trail.ticket is not None:
+                self.holdings = trail
+            if trail.numbers is not None:
+                self._numbers = trail.numbers
+
+    def note(self, request: StatementRequest, names: Names | None, reply: StatementReply, told: Digest | None) -> None:
+        """The client gets this final reply. `told` has the earlier parts."""
+        self.follow(reply.trail)
+        if reply.transaction is TransactionStatus.IDLE:
+            if self.is_open:
+                self.is_open, self._opening = False, None
+                self.forget()
+        elif reply.transaction is not None:
+            trail = reply.trail or _NO_TRAIL
+            if trail.replay is Replay.BEGINS:
+                self.forget()
+                self.is_open, self._opening, self._numbers_at_opening = True, trail.opening, self._numbers
+                self.entries = None if trail.opening is None else []
+                return
+            self._opening = trail.opening or self._opening
+            if trail.replay is Replay.IMPOSSIBLE:
+                self.forget()
+            elif trail.replay is Replay.NEEDED and self.entries is not None:
+                self._add(self.entries, replace(request, draws=trail.draws, runs_ahead=False), names, reply, told)
+
+    def _add(
+        self,
+        entries: list[Entry],
+        request: StatementRequest,
+        names: Names | None,
+        reply: StatementReply,
+        told: Digest | None,
+    ) -> None:
+        if reply.error is not None and reply.error.sqlstate.startswith(_BY_CIRCUMSTANCE):
+            if told is not None:  # The client may rely on these rows after a ROLLBACK TO, and no replay checks them.
+                self.forget()
+                return
+            request, digest = failing(request), None
+        else:
+            digest = (told or Digest()).ending(reply)
+        if request.more and reply.completion is not None:
+            request = replace(request, more=request.more[: reply.completion.runs - 1])
+        rows: list[Row] = [request.parameters, *request.more]
+        size = _ENTRY_BYTES + len(request.sql) + len(request.draws or b"") + estimated_bytes(rows)
+        if names is not None and not (entries and entries[-1].names is names):
+            size += names.size_bytes
+        self._size_bytes += size
+        self._budget.left_bytes -= size
+        entries.append(Entry(request, names, digest))
+        if self._size_bytes > JOURNAL_BYTES or self._budget.left_bytes < 0:
+            self.forget()
+
+    def forget(self) -> None:
+        """Give up the replay of the open transaction, and free its memory."""
+        self._budget.left_bytes += self._size_bytes
+        self.entries, self._size_bytes = None, 0
+
+
+def failing(like: StatementRequest) -> StatementRequest:
+    """A request that fails in the place of this one."""
+    return StatementRequest(
+        like.session_id, like.sequence, FAILING, (), like.timeout_ms, False, 0, None, like.transaction
+    )

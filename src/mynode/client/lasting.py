@@ -1,0 +1,516 @@
+"""A session that outlives its node. The proxy and MyNode's own clients both use it.
+
+Its user submits statements and gets their replies, as from a node that never fails. When the node does fail, or its
+link, a task moves the session:
+
+    leave the node ─► Move (`session.arrival`) ─► replay the journal ─► catch up with a result ─► send the rest again
+                        │                            │                      │
+                        └ the statement in flight    └ another answer:      └ other rows: the statement
+                          has committed: its reply     the transaction        fails with 40001
+                                                       fails with 40001
+
+Invariants:
+- The user gets one final reply for each statement, in order, or else `Owner.ended`.
+- A sequence number is sent once. A statement is sent again only under a new one, and only after the log has decided
+  that the old one will never commit. So it takes effect at most once.
+- Nothing of a replay reaches the user.
+- A session with advisory locks is confirmed by a node within `LOCKS_PATIENCE_S` after it has last heard from one, which
+  is before any node gives its locks away. Otherwise it ends.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable
+from dataclasses import dataclass
+from math import inf
+from random import Random
+from typing import Final, Protocol
+
+import trio
+
+from mynode.base.errors import (
+    ConnectionFailedError,
+    MyNodeError,
+    NodeSilentError,
+    NoQuorumError,
+    OutcomeUnknownError,
+    QueryCanceledError,
+    ShuttingDownError,
+)
+from mynode.base.frozen import replace
+from mynode.base.ids import SessionId, Version
+from mynode.base.sql_errors import (
+    AdvisoryLocksLostError,
+    InFailedTransactionError,
+    SerializationFailureError,
+)
+from mynode.client.journal import FAILING, Digest, Journal, Names, failing
+from mynode.client.link import Link
+from mynode.client.nodes import Node, NodeSet
+from mynode.client.retry import MAX_SILENT_NODES, SILENT_HINT, RetryState
+from mynode.session.api import (
+    CancelRequest,
+    CloseRequest,
+    ErrorInfo,
+    StatementReply,
+    StatementRequest,
+    TransactionStatus,
+)
+from mynode.session.relay import Context, Credit, Gone, Leave, RelayReply, Told
+from mynode.session.signals import Signal
+
+LOCKS_PATIENCE_S: Final = 4.5
+"""Less than the five seconds for which the leader keeps the locks of a silent node, and a node those of an orphan."""
+MOVE_TIMEOUT_MS: Final = 2_000
+_SHORT_CHARS: Final = 1_000
+_OF_NODE: Final = frozenset(kind.sqlstate for kind in (ShuttingDownError, NoQuorumError, OutcomeUnknownError))
+_RUN_AGAIN: Final = "Run it again."
+
+
+class Owner(Protocol):
+    """The user of a `LastingSession`. None of these may wait."""
+
+    def deliver(self, reply: StatementReply) -> None:
+        """A reply has arrived. After one that is not final, call `took_part` when there is room for another."""
+
+    def signal(self, signal: Signal) -> None:
+        """The session has sent a signal."""
+
+    def follow(self, context: Context) -> None:
+        """The next final reply comes with this context."""
+
+    def ended(self, why: MyNodeError) -> None:
+        """The session cannot go on. If a statement may have been committed, this is an `OutcomeUnknownError`."""
+
+
+@dataclass(slots=True, eq=False)
+class _Pending:
+    """A statement without a final reply.
+
+    Attributes:
+        sent_as: its sequence number on the wire; 0 if no node has it.
+        told: the parts that were delivered, whose `draws` repeat them.
+        failure: the error that it gets instead of running again.
+    """
+
+    request: StatementRequest
+    names: Names | None
+    sent_as: int = 0
+    floor: Version = 0
+    told: Digest | None = None
+    draws: bytes = b""
+    failure: MyNodeError | None = None
+    silent_nodes: int = 0
+    is_cancelled: bool = False
+
+
+class LastingSession:
+    """One session. It has no node until `move` or `stay`.
+
+    Args:
+        rank: orders the nodes that are equally healthy; the session moves to the lowest.
+
+    Attributes:
+        node: where it is, or is trying to move.
+        sequence: the last number that it has sent.
+    """
+
+    def __init__(
+        self,
+        nodes: NodeSet,
+        session_id: SessionId,
+        journal: Journal,
+        owner: Owner,
+        *,
+        random: Random,
+        rank: Callable[[Node], float],
+    ) -> None:
+        self.id, self.journal = session_id, journal
+        self._nodes, self._counters, self._owner, self._random, self._rank = nodes, nodes.counters, owner, random, rank
+        self.node: Node | None = None
+        self.link: Link | None = None
+        self.sequence = self._transaction = 0
+        self._floor: Version = 0
+        self._pending: deque[_Pending] = deque()
+        self._told_names: Names | None = None
+        self._has_failed = self._has_arrived = self.is_closed = False
+        self._moving: trio.CancelScope | None = None
+        self._arrived: deque[StatementReply | MyNodeError] = deque()
+        """While it moves, what the task has not taken."""
+        self._task = trio.lowlevel.ParkingLot()
+        self._troubled_since = self._waiting_since = self._heard_at = inf
+
+    @property
+    def is_idle(self) -> bool:
+        """Whether it is on a node, outside a transaction, and runs no statement."""
+        return self._moving is None and self.link is not None and not (self._pending or self.journal.is_open)
+
+    @property
+    def may_have_run(self) -> bool:
+        """Whether a statement was sent whose outcome is not known."""
+        return any(each.sent_as for each in self._pending)
+
+    # --- the user's side ----------------------------------------------------------------------------------------------
+
+    def submit(self, request: StatementRequest, names: Names | None = None) -> None:
+        """Run a statement after those that are unanswered. Its replies have its own sequence number."""
+        self._pending.append(pending := _Pending(request, names))
+        if self._moving is None and self.link is not None:
+            self._send(self.link, pending)
+        elif len(self._pending) == 1:
+            self._waiting_since = trio.current_time()
+
+    def cancel(self, sequence: int) -> None:
+        """Cancel this statement if it is unanswered. It still gets its final reply."""
+        for each in self._pending:
+            if each.request.sequence == sequence:
+                each.is_cancelled = True
+                if self.link is not None and (self._has_arrived if self._moving else each.sent_as):
+                    self.link.post(CancelRequest(self.id, self.sequence if self._moving else each.sent_as))
+
+    def took_part(self) -> None:
+        """The user has room for another part of a result."""
+        if self.link is not None and self._moving is None:
+            self.link.post(Credit(self.id))
+
+    def close(self) -> None:
+        """End the session for good. Nothing more is delivered."""
+        self._leave(CloseRequest(self.id))
+        self.is_closed = True
+        self._pending.clear()
+        self.journal.forget()
+        if self._moving is not None:
+            self._moving.cancel()
+
+    def stay(self, node: Node, link: Link, sequence: int, transaction: int) -> None:
+        """Take over a session that is on this node, and has used the numbers up to `sequence` there."""
+        self.node, self.link, self._has_arrived = node, link, True
+        self.sequence, self._transaction = sequence, transaction
+        if link.is_open:
+            link.follow(self.id, self)
+        else:
+            self.lose(link, ConnectionFailedError("the connection was closed"))
+
+    def release(self) -> None:
+        """The inverse of `stay`, for a session that `is_idle`."""
+        if self.link is not None:
+            self.link.followers.pop(self.id, None)
+        self.link, self.is_closed = None, True
+
+    def move(self) -> None:
+        """Go to the best node, in the background."""
+        if self._moving is None and not self.is_closed:
+            self._troubled_since = min(self._troubled_since, trio.current_time())
+            self._leave(Leave(self.id))
+            self._moving = trio.CancelScope()
+            self._nodes.start(self._move_within, self._moving)
+
+    # --- sending and receiving ----------------------------------------------------------------------------------------
+
+    def _post(self, link: Link, request: StatementRequest, names: Names | None, *, runs_ahead: bool = False) -> int:
+        """Send the request under the next number, which this returns."""
+        if names is not self._told_names and names is not None:
+            link.post(names.since(self._told_names, self.id))
+            self._told_names = names
+        self.sequence += 1
+        self._floor = max(self._floor, link.version)
+        link.post(
+            replace(
+                request,
+                session_id=self.id,
+                sequence=self.sequence,
+                floor=max(self._floor, request.floor),
+                runs_ahead=runs_ahead,
+                transaction=request.transaction and self._transaction,
+            )
+        )
+        return self.sequence
+
+    def _send(self, link: Link, pending: _Pending) -> None:
+        request, is_first = pending.request, pending is self._pending[0]
+        if request.runs_ahead and is_first and self._has_failed:
+            error = ErrorInfo.of(InFailedTransactionError("the statement before it failed"))
+            self._finish(StatementReply(self.id, request.sequence, 0, error=error))
+            return
+        if pending.failure is not None:
+            request = failing(request)
+        pending.sent_as = self._post(link, request, pending.names, runs_ahead=request.runs_ahead and not is_first)
+        pending.floor = self._floor
+        if pending.is_cancelled:
+            link.post(CancelRequest(self.id, pending.sent_as))
+
+    def receive(self, message: RelayReply) -> None:
+        """See `Follower`."""
+        if type(message) is StatementReply:
+            if self._moving is not None:
+                self._arrived.append(message)
+                self._task.unpark()
+            elif self._pending and message.sequence >= self._pending[0].sent_as:
+                self._take(self._pending[0], message)
+        elif isinstance(message, Told) and self._has_arrived_by_now():
+            self.journal.heard = max(self.journal.heard, message.signal.version)
+            self._owner.signal(message.signal)
+        elif isinstance(message, Context):
+            self._owner.follow(
+                message if self._moving is None else replace(message, added=(), deallocated=(), closed=())
+            )
+        elif isinstance(message, Gone) and self.link is not None:
+            self.lose(self.link, ShuttingDownError.of_node())
+
+    def _has_arrived_by_now(self) -> bool:
+        """The signals of this stay follow the reply to the `Move`, which the task may not have taken yet."""
+        return self._has_arrived or any(
+            isinstance(each, StatementReply) and each.sequence == self.sequence and each.trail for each in self._arrived
+        )
+
+    def lose(self, link: Link, why: MyNodeError) -> None:
+        """See `Follower`."""
+        if self._moving is not None:
+            self._arrived.append(why)
+            self._task.unpark()
+            return
+        if isinstance(why, NodeSilentError) and self._pending:
+            self._pending[0].silent_nodes += 1
+        if self.node is not None:
+            self._nodes.failed(self.node)
+        self._troubled_since = self._waiting_since = link.ready_at
+        self.move()
+
+    def _take(self, pending: _Pending, reply: StatementReply) -> None:
+        if reply.error is not None and (reply.sequence > pending.sent_as or _blames_node(reply)):
+            patience_s = self._nodes.options.patience
+            if reply.sequence > pending.sent_as or trio.current_time() < self._troubled_since + patience_s:
+                if self.node is not None:
+                    self._nodes.failed(self.node)
+                self._waiting_since = -inf
+                self.move()
+                return
+        if reply.is_final:
+            self._finish(reply)
+            return
+        if pending.told is None:
+            pending.told, pending.draws = Digest(), b"" if reply.trail is None else reply.trail.draws
+        pending.told.add(reply)
+        self._owner.deliver(replace(reply, sequence=pending.request.sequence))
+
+    def _finish(self, reply: StatementReply) -> None:
+        """Deliver the final reply to the first pending statement."""
+        pending, journal = self._pending.popleft(), self.journal
+        if pending.failure is not None:
+            reply = replace(reply, error=ErrorInfo.of(pending.failure, retryable=False))
+        if reply.trail is not None or journal.is_open:
+            if not journal.is_open:
+                self._transaction = reply.sequence
+            journal.note(pending.request, pending.names, reply, pending.told)
+        self._has_failed, self._troubled_since = reply.error is not None, inf
+        self._floor = max(self._floor, reply.version)
+        sequence = pending.request.sequence
+        self._owner.deliver(reply if reply.sequence == sequence else replace(reply, sequence=sequence))
+
+    def _leave(self, farewell: Leave | CloseRequest) -> None:
+        if (link := self.link) is not None:
+            link.followers.pop(self.id, None)
+            link.post(farewell)
+            if self._has_arrived:
+                self._heard_at = link.heard_at
+        self.link, self._told_names, self._has_arrived = None, None, False
+        self._arrived.clear()
+
+    # --- moving -------------------------------------------------------------------------------------------------------
+
+    async def _move_within(self, scope: trio.CancelScope) -> None:
+        with scope:
+            try:
+                await self._find_node()
+            except MyNodeError as error:
+                self._end(error)
+
+    def _end(self, why: MyNodeError) -> None:
+        if self.may_have_run:
+            why = OutcomeUnknownError(
+                f"the statement may have been committed: {why.message}",
+                hint="Check whether it took effect before you run it again.",
+            )
+        self._counters.ended += 1
+        self.close()
+        self._owner.ended(why)
+
+    async def _find_node(self) -> None:
+        """Returns once the session works again. Raises the error with which it ends."""
+        retry, tried = RetryState(), set[int]()
+        if self._pending and self._pending[0].sent_as and self._troubled_since < trio.current_time() - 1:
+            await trio.sleep(retry.backoff_s(self._random))  # Nodes may let it in, and still fail the statement.
+        while True:
+            deadline = self._heard_at + LOCKS_PATIENCE_S if self.journal.holdings.has_locks else inf
+            try:
+                with trio.move_on_at(deadline):
+                    while (node := self._nodes.best(tried, self._rank)) is None:
+                        self._check_patience()
+                        tried.clear()
+                        await trio.sleep(retry.backoff_s(self._random))
+                    tried.add(node.index)
+                    self.node = node
+                    link = await _link_to(node)
+                    reply = await self._arrive(link)
+                if trio.current_time() >= deadline:
+                    raise AdvisoryLocksLostError("no node has confirmed the session's advisory locks in time")
+                return await self._go_on(link, reply)
+            except _NodeFailed:
+                self._leave(Leave(self.id))
+                if self.node is not None:
+                    self._nodes.failed(self.node)
+                self._check_patience()
+
+    def _check_patience(self) -> None:
+        patience_s = self._nodes.options.patience
+        if self._pending and trio.current_time() >= max(self._troubled_since, self._waiting_since) + patience_s:
+            raise NoQuorumError(
+                f"no node with a majority was reached within {patience_s:g} s",
+                hint="Check the nodes with `mynode status`.",
+            )
+
+    async def _arrive(self, link: Link) -> StatementReply:
+        self.link = link
+        link.follow(self.id, self)
+        last = next((each for each in reversed(self._pending) if each.sent_as), None)
+        move = self.journal.move(*((last.sent_as, last.floor) if last else (0, 0)))
+        sql = last.request.sql if last and len(last.request.sql) < _SHORT_CHARS else "COMMIT"
+        self._post(link, StatementRequest(self.id, 0, sql, (), MOVE_TIMEOUT_MS, False, 0, move=move), None)
+        reply = await self._next_reply()
+        if reply.error is None or (reply.trail is not None and reply.trail.has_settled):
+            return reply
+        has_missed_notifications = reply.error.sqlstate == ConnectionFailedError.sqlstate
+        is_passing = reply.error.retryable or reply.error.sqlstate in (*_OF_NODE, QueryCanceledError.sqlstate)
+        raise _NodeFailed if is_passing and not has_missed_notifications else reply.error.to_error()
+
+    async def _next_reply(self) -> StatementReply:
+        """The next reply to the last request. Raises `_NodeFailed`."""
+        while True:
+            while not self._arrived:
+                await self._task.park()
+            if isinstance(reply := self._arrived.popleft(), MyNodeError):
+                raise _NodeFailed
+            if reply.sequence == self.sequence:
+                return reply
+
+    async def _go_on(self, link: Link, arrival: StatementReply) -> None:
+        """Bring the session back to where its user believes it to be, and hand the link over to `receive`."""
+        journal, had_transaction_locks = self.journal, self.journal.holdings.has_transaction_locks
+        self._counters.moves += self._heard_at < inf
+        self._has_arrived, self._transaction = True, arrival.sequence
+        if arrival.trail is not None and arrival.trail.has_settled and self._pending:
+            self._counters.settled += 1
+            self._pending[0].told = None
+            self._finish(arrival)
+        else:
+            for each in self._pending:
+                each.sent_as = 0
+            journal.follow(arrival.trail)
+            if journal.is_open and not await self._replay(link):
+                if had_transaction_locks and not self._pending:
+                    raise AdvisoryLocksLostError("the transaction was lost, and with it its advisory locks")
+                await self._lose_transaction(link)
+        first = self._pending[0] if self._pending else None
+        if first is not None and first.silent_nodes >= MAX_SILENT_NODES:
+            first.failure = QueryCanceledError(
+                f"{MAX_SILENT_NODES} nodes stopped answering while they worked on the statement", hint=SILENT_HINT
+            )
+        rest = None
+        if first is not None and first.told is not None and first.failure is None:
+            rest = await self._catch_up(link, first, first.told)
+        self._moving, arrived, self._arrived = None, self._arrived, deque()
+        for each in list(self._pending):
+            if not each.sent_as:
+                self._send(link, each)
+        if not self._pending:
+            self._troubled_since = inf
+        for message in (*filter(None, [rest]), *arrived):
+            if self.link is link and self._moving is None:
+                self.lose(link, message) if isinstance(message, MyNodeError) else self.receive(message)
+
+    async def _replay(self, link: Link) -> bool:
+        """Whether the open transaction has given the same answers again."""
+        if (entries := self.journal.entries) is None:
+            self._counters.unreplayable += 1
+            return False
+        for entry in entries:
+            self._post(link, entry.request, entry.names)
+            digest = Digest()
+            while not (reply := await self._next_reply()).is_final:
+                digest.add(reply)
+                link.post(Credit(self.id))
+            if _blames_node(reply):
+                raise _NodeFailed
+            self.journal.follow(reply.trail)
+            if entry.digest not in (None, digest.ending(reply)):
+                self._counters.differed += 1
+                return False
+        self._counters.replayed += 1
+        return True
+
+    async def _lose_transaction(self, link: Link) -> None:
+        """Name a transaction that the node does not have. All statements then fail with 40001, until it is ended."""
+        self._transaction = self.sequence + 1
+        request = StatementRequest(self.id, 0, FAILING, (), MOVE_TIMEOUT_MS, False, 0, transaction=self._transaction)
+        self.journal.forget()
+        self._post(link, request, None)
+        if (reply := await self._next_reply()).transaction is not TransactionStatus.FAILED:
+            raise _NodeFailed
+        self.journal.note(request, None, reply, None)
+
+    async def _catch_up(self, link: Link, pending: _Pending, told: Digest) -> StatementReply | None:
+        """Run the statement again, and pass over the rows that the user has. Returns what is left of that reply."""
+        pending.sent_as = self._post(link, replace(pending.request, draws=pending.draws), pending.names)
+        pending.floor, again = self._floor, Digest()
+        while True:
+            reply = await self._next_reply()
+            missing = told.rows - again.rows
+            again.add(reply, missing)
+            if reply.error is not None:
+                return reply
+            if again.rows == told.rows and again.value() == told.value():
+                self._counters.continued += 1
+                return replace(reply, columns=None, rows=reply.rows[missing:])
+            if again.rows == told.rows or reply.is_final:
+                break
+            link.post(Credit(self.id))
+        link.post(CancelRequest(self.id, pending.sent_as))
+        has_written = reply.is_of_write
+        while not reply.is_final:
+            link.post(Credit(self.id))
+            reply = await self._next_reply()
+        if _blames_node(reply) and not has_written:
+            raise _NodeFailed
+        self.journal.follow(reply.trail)
+        if self.journal.is_open:
+            await self._lose_transaction(link)
+        self._counters.differed += 1
+        pending.sent_as, message = 0, "the result could not be continued on another node"
+        pending.failure = (
+            OutcomeUnknownError(f"the statement was committed, but {message}")
+            if has_written
+            else SerializationFailureError(message, hint=_RUN_AGAIN)
+        )
+        return None
+
+
+class _NodeFailed(Exception):
+    """The node to which the session is moving cannot take it. Another one may."""
+
+
+async def _link_to(node: Node) -> Link:
+    try:
+        link = await node.link()
+    except ConnectionFailedError as error:
+        raise _NodeFailed from error
+    if not await link.is_relay():
+        raise _NodeFailed
+    return link
+
+
+def _blames_node(reply: StatementReply) -> bool:
+    """Whether the reply is an error that another node may not give. A routine can raise any code, with a context."""
+    if (error := reply.error) is None:
+        return False
+    return (error.sqlstate in _OF_NODE and error.context is None) or (error.retryable and reply.transaction is None)

@@ -1,0 +1,221 @@
+"""What `mynode.postgres` takes for a connection to a node. Behind it is a session that can be on any node."""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Callable, Mapping, Sequence
+from random import Random
+
+import trio
+
+from mynode.actors.plumbing.ports import Diversion
+from mynode.base.errors import MyNodeError
+from mynode.base.frozen import Frozen, replace
+from mynode.base.ids import SessionId
+from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
+from mynode.base.progress import CopyProgress
+from mynode.client.journal import Journal
+from mynode.client.lasting import LastingSession
+from mynode.client.nodes import Node, NodeSet
+from mynode.postgres.names import Names
+from mynode.postgres.statements import Statement
+from mynode.session.api import (
+    CancelRequest,
+    ClientState,
+    KnownMembers,
+    SessionRequest,
+    StatementReply,
+    StatementRequest,
+)
+from mynode.session.relay import Context, LoggedIn, NamesUpdate, Prepared
+from mynode.session.signals import Signal, lost, size_of
+
+
+class NamesAtOnce(Frozen, eq=False):
+    """The client's names at one moment. Implements `client.journal.Names`."""
+
+    statements: Mapping[str, Prepared] = {}
+    portals: Mapping[str, int] = {}
+    binds: int = 0
+    copy: CopyProgress | None = None
+
+    @property
+    def size_bytes(self) -> int:
+        """See `client.journal.Names`."""
+        return 300 + 40 * (len(self.statements) + len(self.portals))
+
+    def since(self, told: object, session_id: SessionId) -> NamesUpdate:
+        """See `client.journal.Names`."""
+        old, new = told.statements if isinstance(told, NamesAtOnce) else {}, self.statements
+        changes: dict[str, Prepared | None] = {}
+        if old is not new:
+            changes = dict.fromkeys(old.keys() - new.keys())
+            changes |= {name: each for name, each in new.items() if old.get(name) is not each}
+        return NamesUpdate(session_id, changes, self.portals, self.binds, self.copy)
+
+
+class ProxyConnection:
+    """The connection of one client. Implements `ClientConnection`, `SessionSource` and `client.lasting.Owner`.
+
+    Its session begins to look for a node at `connect`.
+
+    Invariant: it holds the parts of a result for which the node has had credits, and at most
+    `MAX_UNREAD_NOTIFICATION_BYTES` of notifications.
+    """
+
+    def __init__(
+        self,
+        nodes: NodeSet,
+        login: LoggedIn,
+        *,
+        random: Random,
+        rank: Callable[[Node], float],
+        others: dict[ProxyConnection, None],
+    ) -> None:
+        journal = Journal(login.ticket, nodes.budget)
+        self.session = LastingSession(nodes, login.session_id, journal, self, random=random, rank=rank)
+        self.rank = rank
+        self.client, self.pid = ClientState(), login.pid
+        self.on_signal: Callable[[Signal], None] | None = None
+        self.diversion: Diversion | None = None
+        self._others = others
+        self._replies: deque[StatementReply] = deque()
+        self._reader = trio.lowlevel.ParkingLot()
+        self._signals: list[tuple[SessionId, Signal]] = []
+        self._signal_bytes = 0
+        self._reported: Mapping[str, str] | None = None
+        self._is_superuser = self._is_listening = False
+        self._names = NamesAtOnce()
+        self._statements: dict[str, Statement | None] = {}
+        """Those from which `_names` was made."""
+
+    # --- for `mynode.postgres` ----------------------------------------------------------------------------------------
+
+    def connect(self, user: str) -> ProxyConnection:
+        """See `SessionSource`."""
+        self._others[self] = None
+        self.session.move()
+        return self
+
+    async def is_superuser(self, role: str) -> bool:
+        """See `SessionSource`."""
+        return self._is_superuser
+
+    def submit(self, requests: Sequence[SessionRequest]) -> None:
+        """See `ClientConnection`."""
+        for request in requests:
+            if isinstance(request, StatementRequest):
+                self.run(request)
+            elif isinstance(request, CancelRequest):
+                self.session.cancel(request.sequence)
+
+    def run(self, request: StatementRequest) -> None:
+        """Submit one statement."""
+        if self.session.is_closed:
+            self._end_diversion()
+        else:
+            self.session.submit(request, self._names_now())
+
+    async def replies(self) -> list[StatementReply]:
+        """See `ClientConnection`. It returns one at a time, so that a part counts as taken only when it is needed."""
+        while not (self._replies or self.session.is_closed):
+            await self._reader.park()
+        if not self._replies:
+            return []
+        if not (reply := self._replies.popleft()).is_final:
+            self.session.took_part()
+        return [reply]
+
+    def take_signals(self) -> list[tuple[SessionId, Signal]]:
+        """See `ClientConnection`."""
+        signals, self._signals, self._signal_bytes = self._signals, [], 0
+        return signals
+
+    def take_members(self) -> KnownMembers | None:
+        """Its client has one address."""
+        return None
+
+    def close(self) -> None:
+        """See `ClientConnection`."""
+        self._others.pop(self, None)
+        self.session.close()
+        self._end_diversion()
+        self._reader.unpark_all()
+
+    def _names_now(self) -> NamesAtOnce:
+        names, known = self.client.names, self._names
+        if not isinstance(names, Names):
+            return known
+        if (unnamed := names.statements.get("")) is None:
+            self._statements.pop("", None)
+        else:
+            self._statements[""] = unnamed  # No SQL can name it, so it does not count as a change.
+        statements = known.statements
+        if names.statements != self._statements:
+            before, self._statements = self._statements, dict(names.statements)
+            statements = {
+                name: statements[name] if before.get(name) is each else _prepared(names, name, each)
+                for name, each in names.statements.items()
+                if name
+            }
+        elif (names.binds, len(names.portals), self.client.copy) == (known.binds, len(known.portals), known.copy):
+            return known
+        portals = {name: each.number for name, each in names.portals.items()}
+        self._names = NamesAtOnce(statements, portals, names.binds, self.client.copy)
+        return self._names
+
+    # --- for the session ----------------------------------------------------------------------------------------------
+
+    def deliver(self, reply: StatementReply) -> None:
+        """See `Owner`."""
+        if self._reported is not None:
+            reply = replace(reply, reported=self._reported)
+        if (diversion := self.diversion) is not None and reply.transaction is not None:
+            diversion.inbox.post([(diversion.line, reply)])
+        else:
+            self._end_diversion()
+            self._replies.append(reply)
+            self._reader.unpark()
+
+    def signal(self, signal: Signal) -> None:
+        """See `Owner`."""
+        if not (signal.notifications or signal.ended) and signal.is_listening == self._is_listening:
+            return
+        if self._signal_bytes > MAX_UNREAD_NOTIFICATION_BYTES and signal.ended is None:
+            signal = Signal.ending(lost("the client has not read them for too long"))
+            if self._signals[-1][1] == signal:
+                return
+        self._is_listening = signal.is_listening
+        self._signals.append((self.session.id, signal))
+        self._signal_bytes += size_of(signal.notifications)
+        if self.on_signal is not None:
+            self.on_signal(signal)
+
+    def follow(self, context: Context) -> None:
+        """See `Owner`."""
+        self._reported, self._is_superuser = context.reported, context.is_superuser
+        self.client.cursors = frozenset(context.cursors)
+        if isinstance(names := self.client.names, Names):
+            for name in (*context.deallocated, *(each.name for each in context.added)):
+                names.statements.pop(name, None)
+            for each in context.added:
+                names.prepare(each.name, each.whole, each.sql, each.types, each.columns)
+            for name in context.closed:
+                names.close_portal(name)
+
+    def ended(self, why: MyNodeError) -> None:
+        """See `Owner`."""
+        self.signal(Signal.ending(why))
+        self.close()
+
+    def _end_diversion(self) -> None:
+        if self.diversion is not None:
+            self.diversion.inbox.post([(self.diversion.line, None)])
+            self.diversion = None
+
+
+def _prepared(names: Names, name: str, statement: Statement) -> Prepared:
+    whole, columns = names.prepared(name)
+    return Prepared(
+        whole, statement.prepare or statement.sql, statement.parameter_oids, bool(statement.prepare), columns
+    )

@@ -1,0 +1,163 @@
+"""Serves the proxy's clients: chooses the cluster by the name of the database, and relays the login."""
+
+from __future__ import annotations
+
+from collections.abc import AsyncIterator, Awaitable, Callable, Mapping, Sequence
+from contextlib import asynccontextmanager, closing
+from functools import partial
+from random import Random, SystemRandom
+from typing import Final, override
+
+import trio
+
+from mynode.actors.plumbing.ports import ClientConnection
+from mynode.base.errors import NoQuorumError
+from mynode.base.limits import MAX_CONNECTIONS
+from mynode.base.security.certificates import Certificates
+from mynode.base.sql_errors import FeatureNotSupportedError, InvalidCatalogNameError, InvalidParameterValueError
+from mynode.client.journal import Budget
+from mynode.client.nodes import Counters, MakeTransport, NodeSet
+from mynode.client.options import ClientOptions
+from mynode.client.transport import Transport
+from mynode.postgres.client_stream import ClientStream
+from mynode.postgres.login import log_in
+from mynode.postgres.requests import RequestReader, StartUp
+from mynode.postgres.server import ProtocolServer, Serve, replicates, start_settings, user_of
+from mynode.postgres.switchboard import Switchboard
+from mynode.proxy.connection import ProxyConnection
+from mynode.proxy.login import RelayedLogin
+from mynode.proxy.upstream import Route, Upstream
+from mynode.session.api import StatementRequest
+
+PATIENCE_S: Final = 30.0
+ROUTE: Final = "mynode.route"
+"""The setting in a client's start-up that chooses its `Route`."""
+_PROBE_AFTER_S: Final = 0.5
+_PROBE_TIMEOUT_S: Final = 1.5
+"""With these, a frozen node is noticed after two and a half seconds at most."""
+
+type PassOn = Callable[[ClientStream, StartUp, str, str], Awaitable[None]]
+"""Connects a client with the node at an address, in the cluster with a name."""
+
+
+class _Submitter:
+    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
+        for connection, request in statements:
+            connection.submit((request,))
+
+
+class Proxy(ProtocolServer):
+    """Call `serve` for each client.
+
+    Attributes:
+        upstreams: by the name of a database; the empty name stands for all others.
+        counters: those of all sessions.
+    """
+
+    def __init__(
+        self,
+        upstreams: Mapping[str, Upstream],
+        random: Random,
+        *,
+        counters: Counters,
+        route: Route,
+        pass_on: PassOn | None,
+        switchboard: Switchboard | None,
+        certificates: Certificates | None,
+        allows_plain: bool,
+        max_clients: int,
+    ) -> None:
+        super().__init__(
+            random,
+            max_clients=max_clients,
+            certificates=certificates,
+            allows_plain=allows_plain,
+            switchboard=switchboard,
+        )
+        self.upstreams, self.counters = upstreams, counters
+        self._route, self._pass_on = route, pass_on
+        self._opening_timeout_s += max(each.nodes.options.patience for each in upstreams.values())
+
+    @override
+    async def _admit(self, stream: ClientStream, reader: RequestReader, start: StartUp) -> Serve:
+        user = user_of(start)
+        database = start.parameters.get("database") or user
+        if (upstream := self.upstreams.get(name := database if database in self.upstreams else "")) is None:
+            raise InvalidCatalogNameError(
+                f'database "{database}" does not exist', hint="The proxy has no cluster for it."
+            )
+        rank = upstream.ranks[self._route_of(start)]
+        if replicates(start.parameters):
+            if self._pass_on is None:
+                raise FeatureNotSupportedError("this proxy does not pass replication connections on")
+            if (node := upstream.nodes.best((), rank)) is None or not upstream.is_ready:
+                raise NoQuorumError("no node with a majority is reached")
+            return partial(self._pass_on, stream, start, node.transport.address, name)
+        with closing(RelayedLogin(upstream.nodes, user, random=self._random, rank=rank)) as login:
+            await log_in(stream, reader, login, None)
+        connection = ProxyConnection(
+            upstream.nodes, login.result, random=self._random, rank=rank, others=upstream.connections
+        )
+        return partial(self._serve_admitted, stream, reader, start, connection, login.result.user)
+
+    def _route_of(self, start: StartUp) -> Route:
+        wanted = dict(start_settings(start.parameters)).get(ROUTE, self._route)
+        if wanted not in Route:
+            raise InvalidParameterValueError(
+                f'invalid value for parameter "{ROUTE}": "{wanted}"', hint=f"Available values: {', '.join(Route)}."
+            )
+        return Route(wanted)
+
+    @override
+    async def _cancel_elsewhere(self, pid: int, secret: int) -> None:
+        """Only this proxy knows the secrets of its clients."""
+
+
+@asynccontextmanager
+async def open_proxy(
+    clusters: Mapping[str, tuple[Sequence[Transport], MakeTransport | None]],
+    *,
+    route: Route = Route.ANY,
+    patience_s: float = PATIENCE_S,
+    random: Random | None = None,
+    pass_on: PassOn | None = None,
+    polls_sockets: bool = False,
+    certificates: Certificates | None = None,
+    allows_plain: bool = True,
+    max_clients: int = MAX_CONNECTIONS,
+) -> AsyncIterator[Proxy]:
+    """A proxy for the duration of the block.
+
+    Args:
+        clusters: by the name of a database, or by the empty name: transports to some nodes, and what makes those to the
+            members that they announce. The transports must open relays.
+        patience_s: how long a statement or a login waits for a node with a majority.
+        polls_sockets: whether to use a `Switchboard`, which needs real sockets.
+    """
+    options = ClientOptions(
+        patience_s, "round_robin", probe_after=_PROBE_AFTER_S, probe_timeout=_PROBE_TIMEOUT_S, watches_all_nodes=True
+    )
+    counters, budget, upstreams = Counters(), Budget(), dict[str, Upstream]()
+    async with trio.open_nursery() as nursery:
+        for name, (transports, make_transport) in clusters.items():
+            nodes = NodeSet(transports, options, nursery, make_transport)
+            nodes.counters, nodes.budget, upstreams[name] = counters, budget, Upstream(nodes)
+            nursery.start_soon(upstreams[name].run)
+        if (switchboard := Switchboard(_Submitter()) if polls_sockets else None) is not None:
+            nursery.start_soon(switchboard.run)
+        try:
+            yield Proxy(
+                upstreams,
+                random or SystemRandom(),
+                counters=counters,
+                route=route,
+                pass_on=pass_on,
+                switchboard=switchboard,
+                certificates=certificates,
+                allows_plain=allows_plain,
+                max_clients=max_clients,
+            )
+        finally:
+            for upstream in upstreams.values():
+                upstream.nodes.close()
+            nursery.cancel_scope.cancel()

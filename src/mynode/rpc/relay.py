@@ -1,0 +1,81 @@
+"""`SqlService.Relay` and `SqlService.Roam`: streams that carry roaming sessions (`session.relay`)."""
+
+from __future__ import annotations
+
+import asyncio
+from typing import Final
+
+from grpclib.server import Stream
+
+from mynode.actors.plumbing.relay import Relay
+from mynode.base.errors import ShuttingDownError
+from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, MIB
+from mynode.rpc.bridge import in_asyncio, in_trio
+from mynode.rpc.direct import buffer_of, send_long, send_nowait
+from mynode.rpc.generated.mynode.v1 import SessionFrame
+from mynode.rpc.internals import stream_of
+from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
+from mynode.rpc.relay_codec import NodeCodec
+from mynode.rpc.session import members_frame
+from mynode.rpc.session_codec import pack_batch, pack_batches
+
+_BEFORE_LOGIN_BYTES: Final = MIB
+"""The longest frame until somebody has logged in."""
+
+
+class RelayCall:
+    """Carries frames between a stream and its `Relay`, as `SessionCall` does for a connection."""
+
+    def __init__(self, stream: Stream[SessionFrame, ProtoMessage], relay: Relay, *, is_for_proxy: bool) -> None:
+        self._stream = stream
+        self._relay = relay
+        self._codec = NodeCodec(is_for_proxy=is_for_proxy, refuse=relay.refuse)
+
+    def stop(self) -> None:
+        """The node's sessions have ended. `run` ends once their last replies are sent."""
+        self._relay.close()
+
+    async def run(self) -> None:
+        """Run until the client ends its side, or until `stop`. Raises like `SessionCall.run`."""
+        try:
+            await self._stream.send_initial_metadata()
+        except BaseException:  # The client has left during its login.
+            self._relay.close()
+            raise
+        most_bytes = MAX_MESSAGE_BYTES if self._relay.has_admitted else _BEFORE_LOGIN_BYTES
+        reader = buffer_of(stream_of(self._stream)).deliver(self._read, holds_back=False, most_bytes=most_bytes)
+        writer, logins = in_trio(self._write), in_trio(self._relay.run)
+        try:
+            await asyncio.wait({reader, writer}, return_when=asyncio.FIRST_COMPLETED)
+            if not reader.done():
+                writer.result()
+                raise ShuttingDownError.of_node()
+            reader.result()
+        finally:
+            self._relay.close()
+            for task in reader, writer, logins:
+                task.cancel()
+            await asyncio.gather(reader, writer, logins, return_exceptions=True)
+
+    def _read(self, data: bytes) -> None:
+        batch = (
+            only_value(SESSION_BATCH, memoryview(data)) if len(data) > LONG_BYTES else only_value(SESSION_BATCH, data)
+        )
+        self._relay.submit(self._codec.decode(batch or MessageCodec().decode(data, SessionFrame).batch))
+
+    async def _write(self) -> None:
+        relay, stream, is_limited = self._relay, stream_of(self._stream), not self._relay.has_admitted
+        while True:
+            items = self._codec.encode(await relay.replies())
+            if is_limited and relay.has_admitted:
+                buffer_of(stream).allow(MAX_MESSAGE_BYTES)
+                is_limited = False
+            if (members := relay.take_members()) is not None:
+                await in_asyncio(self._stream.send_message(members_frame(members)))
+            elif not items:
+                return
+            while items and max(map(len, items)) > LONG_BYTES:
+                await in_asyncio(send_long(stream, SESSION_BATCH, pack_batch((b"",)), items.pop(0)))
+            for batch in pack_batches(items):
+                if not send_nowait(stream, delimited(SESSION_BATCH, batch)):
+                    await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))

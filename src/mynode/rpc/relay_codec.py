@@ -1,0 +1,476 @@
+"""Encodes the messages of a relay (`session.relay`). A `SessionFrame.batch` is a msgpack array of tagged arrays.
+
+The classes here are the layout of those messages that hold SQL values or types. These are nested as bytes:
+
+| part       | bytes                                                                                                  |
+|------------|--------------------------------------------------------------------------------------------------------|
+| rows       | a msgpack array of arrays of values (`values.packing`)                                                 |
+| columns    | from a node: [[name, type name, type or nil], …] and their origins; to a node: [[name, type name, oid]] |
+
+A proxy writes values in PostgreSQL's formats, for which it needs more than MyNode's own clients get. So its relay has
+three more extension types: 100 for a `regclass` or a similar value, 101 for a row value, and 102 for a type. Only nodes
+send them. Decoding raises `ProtocolViolationError` for a malformed frame.
+"""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Sequence
+from dataclasses import fields
+from functools import lru_cache
+from typing import Annotated, Any, Final, TypeAlias, assert_never
+
+import msgpack
+import msgspec
+from msgspec import Meta
+
+from mynode.base.errors import MyNodeError, ProtocolViolationError
+from mynode.base.frozen import Frozen, replace
+from mynode.base.ids import Natural
+from mynode.base.limits import MAX_PARAMETERS, MAX_SESSION_STATE_BYTES, MIB, PLAN_CACHE_ENTRIES
+from mynode.base.progress import CopyProgress
+from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
+from mynode.rpc.session_codec import MAX_NUMBER, MAX_REQUEST_BYTES, VALUE_TYPES, check_parameters
+from mynode.rpc.unpacking import unpack_items
+from mynode.session.api import (
+    CancelRequest,
+    CloseRequest,
+    ColumnInfo,
+    Completion,
+    ErrorInfo,
+    Move,
+    Notice,
+    Portal,
+    Row,
+    StatementReply,
+    StatementRequest,
+    Trail,
+    TransactionStatus,
+    origins_of,
+)
+from mynode.session.relay import (
+    Added,
+    Context,
+    Credit,
+    Gone,
+    Id,
+    Leave,
+    LoggedIn,
+    LogIn,
+    NamesUpdate,
+    Ping,
+    Pong,
+    Prepared,
+    RelayReply,
+    RelayRequest,
+    Told,
+)
+from mynode.session.signals import Signal
+from mynode.sql.plan.result import TableColumns
+from mynode.values.documents import Json, Jsonb
+from mynode.values.packing import JSON_CODE, JSONB_CODE, pack, pack_value, unpack_stored, unpack_value
+from mynode.values.records import Record
+from mynode.values.text import parse_text
+from mynode.values.types import JSON, JSONB, UNKNOWN, Category, Collating, Domain, ObjectId, SqlType, type_of_oid
+
+_OBJECT_ID, _RECORD, _TYPE = 100, 101, 102
+_TYPE_FIELDS: Final = [each.name for each in fields(SqlType) if each.init]
+_PLAIN: Final = frozenset((type(None), bool, int, float, str))
+_PARAMETER_TYPES: Final = VALUE_TYPES | {Json, Jsonb}
+_Plain: TypeAlias = Annotated[int, Meta(ge=-MAX_NUMBER - 1, le=MAX_NUMBER)] | str | float | bool | None
+_Types: TypeAlias = Annotated[tuple[str | None, ...], Meta(max_length=MAX_PARAMETERS)]
+_Columns: TypeAlias = tuple[ColumnInfo, ...]
+
+
+class _Unusual(Frozen):
+    """The fields that most requests lack. `rows` has all rows of parameters, unless they are one of plain values."""
+
+    rows: bytes
+    is_retry: bool
+    state: Annotated[bytes, Meta(max_length=MAX_SESSION_STATE_BYTES)] | None
+    declared: _Types | None
+    at_start: bool
+    is_bulk: bool
+    draws: bytes | None
+    move: Move | None
+
+
+class _Statement(Frozen, tag=0):
+    session_id: Id
+    sequence: Natural
+    sql: str
+    parameters: Annotated[tuple[_Plain, ...], Meta(max_length=MAX_PARAMETERS)]
+    timeout_ms: Natural
+    floor: Natural
+    transaction: Natural | None
+    portal: Portal | None
+    parameter_types: _Types
+    runs_ahead: bool
+    known_columns: bytes
+    unusual: _Unusual | None
+
+
+class _Cancel(Frozen, tag=1):
+    session_id: Id
+    sequence: Natural
+
+
+class _Close(Frozen, tag=2):
+    session_id: Id
+
+
+class _Names(Frozen, tag=3):
+    session_id: Id
+    statements: list[tuple[str, tuple[str, str, tuple[Natural, ...], bool, bytes] | None]]
+    portals: list[tuple[str, int]]
+    binds: Natural
+    copy: CopyProgress | None
+
+
+class _Reply(Frozen, tag=0):
+    session_id: bytes
+    sequence: int
+    version: int
+    columns: bytes | None
+    rows: bytes
+    completion: Completion | None
+    error: ErrorInfo | None
+    transaction: TransactionStatus | None
+    state: bytes | None
+    timeout_ms: int | None
+    parameter_types: bytes | None
+    is_of_write: bool
+    trail: Trail | None
+
+
+class _Context(Frozen, tag=1):
+    session_id: bytes
+    reported: dict[str, str] | None
+    is_superuser: bool
+    cursors: tuple[str, ...]
+    added: list[tuple[str, str, str, bytes, bytes]]
+    deallocated: tuple[str, ...]
+    closed: tuple[str, ...]
+
+
+_encode: Final = msgspec.msgpack.Encoder().encode
+_REQUESTS: Final = msgspec.msgpack.Decoder(list[_Statement | _Cancel | _Close | _Names | Ping | LogIn | Leave | Credit])
+_REPLIES: Final = msgspec.msgpack.Decoder(list[_Reply | _Context | Pong | LoggedIn | Gone | Told])
+_KNOWN: Final = msgspec.msgpack.Decoder(list[tuple[str, str, Natural]])
+
+
+# --- values and types -------------------------------------------------------------------------------------------------
+
+
+def _exactly(value: object) -> object:
+    match value:
+        case ObjectId():
+            return msgpack.ExtType(_OBJECT_ID, _pack_exactly((value.oid, value.name)))
+        case Record():
+            return msgpack.ExtType(_RECORD, _pack_exactly((value.names, value.values)))
+        case SqlType() if value is UNKNOWN or type_of_oid(value.oid) is value:
+            return msgpack.ExtType(_TYPE, _pack_exactly(value.oid))
+        case SqlType():
+            return msgpack.ExtType(_TYPE, _pack_exactly([getattr(value, name) for name in _TYPE_FIELDS]))
+        case Category():
+            return value.value
+    return pack_value(value)
+
+
+def _pack_exactly(item: object) -> bytes:
+    packed: bytes = msgpack.packb(item, default=_exactly)
+    return packed
+
+
+def _extension(code: int, data: bytes) -> object:
+    if code < _OBJECT_ID:
+        return unpack_stored(code, data)
+    return _type(data) if code == _TYPE else (ObjectId if code == _OBJECT_ID else Record)(*_unpack(data))
+
+
+def _unpack(data: bytes) -> Any:
+    return msgpack.unpackb(data, use_list=False, ext_hook=_extension)
+
+
+@lru_cache(PLAN_CACHE_ENTRIES)
+def _type(data: bytes) -> SqlType:
+    if isinstance(found := _unpack(data), int):
+        return type_of_oid(found) or UNKNOWN
+    given = dict(zip(_TYPE_FIELDS, found, strict=False))
+    collation, domain = given["collation"], given["domain"]
+    given |= {"collation": collation and Collating(*collation), "domain": domain and Domain(*domain)}
+    return SqlType(**given | {"category": Category(given["category"])})
+
+
+@lru_cache(PLAN_CACHE_ENTRIES)
+def _columns(data: bytes) -> _Columns:
+    """The same object for the same bytes, by which the proxy's codecs recognize a result."""
+    described, origins = _unpack(data)
+    columns = TableColumns(ColumnInfo(*each) for each in described)
+    columns.origins = origins
+    return columns
+
+
+def _pack_columns(columns: _Columns) -> bytes:
+    return _pack_exactly(([(each.name, each.type_name, each.type) for each in columns], origins_of(columns)))
+
+
+def _pack_names(columns: _Columns) -> bytes:
+    return _pack_columns(tuple(ColumnInfo(each.name, each.type_name) for each in columns))
+
+
+@lru_cache(PLAN_CACHE_ENTRIES)
+def _known(data: bytes) -> _Columns:
+    """Columns that a node only compares with its own. A user's type needs no more than its oid for that."""
+    return tuple(ColumnInfo(name, text, SqlType(text, oid) if oid else None) for name, text, oid in _KNOWN.decode(data))
+
+
+def _pack_known(columns: _Columns) -> bytes:
+    return _encode([(each.name, each.type_name, each.type.base.oid if each.type else 0) for each in columns])
+
+
+class _ByIdentity:
+    """Remembers the bytes of the columns of recent statements. Hashing the columns would take as long as packing."""
+
+    def __init__(self, pack_columns: Callable[[_Columns], bytes]) -> None:
+        self._pack = pack_columns
+        self._known: dict[int, tuple[_Columns, bytes]] = {}
+
+    def packed(self, columns: _Columns) -> bytes:
+        if (found := self._known.get(id(columns))) is None:
+            if len(self._known) >= PLAN_CACHE_ENTRIES:
+                self._known.clear()
+            found = self._known[id(columns)] = columns, self._pack(columns)
+        return found[1]
+
+
+# --- the client's end -------------------------------------------------------------------------------------------------
+
+
+class ClientCodec:
+    """Encodes requests and decodes replies."""
+
+    def __init__(self) -> None:
+        self._columns = _ByIdentity(_pack_known)
+
+    def encode(self, request: RelayRequest) -> bytes:
+        """An item of a batch. Raises the errors of `session_codec.encode_request`."""
+        try:
+            encoded = _encode(self._statement(request) if type(request) is StatementRequest else self._other(request))
+        except UnicodeEncodeError as error:
+            raise InvalidParameterValueError("a text contains a character that UTF-8 cannot encode") from error
+        except OverflowError as error:
+            raise NumericOutOfRangeError("integer out of range: it needs more than 64 bits") from error
+        except (TypeError, ValueError) as error:
+            raise InvalidParameterValueError(f"a parameter cannot be sent: {error}") from error
+        if len(encoded) > MAX_REQUEST_BYTES:
+            raise ProgramLimitExceededError(
+                f"the request has {len(encoded)} bytes, but the limit is {MAX_REQUEST_BYTES}",
+                hint="Send the rows in several statements.",
+            )
+        return encoded
+
+    def _statement(self, each: StatementRequest) -> _Statement:
+        is_plain = not each.more and _PLAIN.issuperset(map(type, each.parameters))
+        rows = b"" if is_plain else pack((each.parameters, *each.more))
+        unusual = (rows, each.is_retry, each.state, each.declared, each.at_start, each.is_bulk, each.draws, each.move)
+        return _Statement(
+            each.session_id,
+            each.sequence,
+            each.sql,
+            each.parameters if is_plain else (),
+            each.timeout_ms,
+            each.floor,
+            each.transaction,
+            each.portal,
+            each.parameter_types,
+            each.runs_ahead,
+            self._columns.packed(each.known_columns) if each.known_columns else b"",
+            None if unusual == _USUAL else _Unusual(*unusual),
+        )
+
+    def _other(self, request: RelayRequest) -> object:
+        match request:
+            case CancelRequest(session_id, sequence):
+                return _Cancel(session_id, sequence)
+            case CloseRequest(session_id):
+                return _Close(session_id)
+            case NamesUpdate(session_id, statements, portals, binds, copy):
+                packed = [
+                    (name, it and (it.whole, it.text, it.oids, it.is_from_sql, self._columns.packed(it.columns)))
+                    for name, it in statements.items()
+                ]
+                return _Names(session_id, packed, list(portals.items()), binds, copy)
+        return request
+
+    def decode(self, batch: bytes) -> list[RelayReply]:
+        """The replies of one frame, in order."""
+        try:
+            return [_reply(each) if type(each) is _Reply else _other_reply(each) for each in _REPLIES.decode(batch)]
+        except (ValueError, TypeError, msgpack.UnpackException) as error:
+            raise ProtocolViolationError(f"a frame of a relay is malformed: {error}") from error
+
+
+_USUAL: Final = (b"", False, None, None, False, False, None, None)
+
+
+def _reply(sent: _Reply) -> StatementReply:
+    return StatementReply(
+        sent.session_id,
+        sent.sequence,
+        sent.version,
+        None if sent.columns is None else _columns(sent.columns),
+        _unpack(sent.rows) if sent.rows else (),
+        sent.completion,
+        sent.error,
+        sent.transaction,
+        sent.state,
+        sent.timeout_ms,
+        None if sent.parameter_types is None else _unpack(sent.parameter_types),
+        None,
+        sent.is_of_write,
+        sent.trail,
+    )
+
+
+def _other_reply(sent: Any) -> RelayReply:
+    if isinstance(sent, _Context):
+        added = tuple(Added(*texts, _unpack(types), _columns(columns)) for *texts, types, columns in sent.added)
+        known = sent.session_id, sent.reported, sent.is_superuser, sent.cursors
+        return Context(*known, added, sent.deallocated, sent.closed)
+    reply: RelayReply = sent
+    return reply
+
+
+# --- the node's end ---------------------------------------------------------------------------------------------------
+
+
+class NodeCodec:
+    """Decodes requests and encodes replies.
+
+    Args:
+        refuse: answers a statement whose parameters are invalid. The other sessions of the stream must not suffer.
+    """
+
+    def __init__(self, *, is_for_proxy: bool, refuse: Callable[[StatementRequest, MyNodeError], None]) -> None:
+        self._is_for_proxy, self._refuse = is_for_proxy, refuse
+        self._columns = _ByIdentity(_pack_columns if is_for_proxy else _pack_names)
+        self._packer = msgpack.Packer(default=_exactly if is_for_proxy else pack_value)
+
+    def decode(self, batch: bytes | memoryview) -> list[RelayRequest]:
+        """The requests of one frame, in order."""
+        requests: list[RelayRequest] = []
+        try:
+            for sent in _REQUESTS.decode(batch):
+                if type(sent) is not _Statement:
+                    requests.append(_other_request(sent))
+                    continue
+                request = StatementRequest(
+                    sent.session_id,
+                    sent.sequence,
+                    sent.sql,
+                    sent.parameters,
+                    sent.timeout_ms,
+                    False,
+                    sent.floor,
+                    None,
+                    sent.transaction,
+                    (),
+                    None,
+                    sent.portal,
+                    sent.parameter_types,
+                    sent.runs_ahead,
+                    _known(sent.known_columns) if sent.known_columns else (),
+                )
+                try:
+                    requests.append(request if sent.unusual is None else _with_unusual(request, sent.unusual))
+                except MyNodeError as error:
+                    self._refuse(request, error)
+        except ValueError as error:
+            raise ProtocolViolationError(f"a frame of a relay is malformed: {error}") from error
+        return requests
+
+    def encode(self, replies: Sequence[RelayReply]) -> list[bytes]:
+        """Each reply as an item of a batch."""
+        items: list[bytes] = []
+        for each in replies:
+            try:
+                items.append(_encode(self._reply(each) if type(each) is StatementReply else _other_item(each)))
+            except (TypeError, ValueError, OverflowError) as error:
+                why = ProtocolViolationError(f"a result cannot be sent: {error}")
+                items.append(_encode(Told(getattr(each, "session_id", b""), Signal.ending(why))))
+        return items
+
+    def _reply(self, reply: StatementReply) -> _Reply:
+        rows = self._packer.pack(reply.rows) if reply.rows else b""
+        if len(rows) > MIB:  # Its buffer never shrinks.
+            self._packer = msgpack.Packer(default=_exactly if self._is_for_proxy else pack_value)
+        completion = reply.completion
+        if completion is not None and completion.notices and not self._is_for_proxy:
+            completion = replace(completion, notices=tuple(Notice(*each.packed()) for each in completion.notices))
+        return _Reply(
+            reply.session_id,
+            reply.sequence,
+            reply.version,
+            None if reply.columns is None else self._columns.packed(reply.columns),
+            rows,
+            completion,
+            reply.error,
+            reply.transaction,
+            None if self._is_for_proxy else reply.state,
+            reply.timeout_ms,
+            None if reply.parameter_types is None else _pack_exactly(reply.parameter_types),
+            reply.is_of_write,
+            reply.trail,
+        )
+
+
+def _other_item(reply: RelayReply) -> object:
+    if not isinstance(reply, Context):
+        return reply
+    added = [(it.name, it.whole, it.sql, _pack_exactly(it.types), _pack_columns(it.columns)) for it in reply.added]
+    reported = None if reply.reported is None else dict(reply.reported)
+    return _Context(
+        reply.session_id, reported, reply.is_superuser, reply.cursors, added, reply.deallocated, reply.closed
+    )
+
+
+def _other_request(sent: _Statement | _Cancel | _Close | _Names | Ping | LogIn | Leave | Credit) -> RelayRequest:
+    match sent:
+        case _Cancel(session_id, sequence):
+            return CancelRequest(session_id, sequence)
+        case _Close(session_id):
+            return CloseRequest(session_id)
+        case _Names(session_id, statements, portals, binds, copy):
+            unpacked = {name: it and Prepared(*it[:4], _known(it[4])) for name, it in statements}
+            return NamesUpdate(session_id, unpacked, dict(portals), binds, copy)
+        case Ping() | LogIn() | Leave() | Credit():
+            return sent
+        case _Statement():
+            raise ValueError("a statement was not expected")
+        case _:
+            assert_never(sent)
+
+
+def _parameter(code: int, data: bytes) -> object:
+    """A client's JSON must be checked. It is sent as such only inside an array."""
+    if code in (JSON_CODE, JSONB_CODE):
+        return parse_text(data.decode(), JSON if code == JSON_CODE else JSONB)
+    return unpack_value(code, data)
+
+
+def _with_unusual(request: StatementRequest, sent: _Unusual) -> StatementRequest:
+    rows: tuple[Row, ...] = (request.parameters,)
+    if sent.rows:
+        rows = check_parameters(unpack_items(sent.rows, _parameter), _PARAMETER_TYPES)
+    return replace(
+        request,
+        parameters=rows[0],
+        more=rows[1:],
+        is_retry=sent.is_retry,
+        state=sent.state,
+        declared=sent.declared,
+        at_start=sent.at_start,
+        is_bulk=sent.is_bulk,
+        draws=sent.draws,
+        move=sent.move,
+    )

@@ -1,0 +1,154 @@
+"""A roaming session (`session.roaming`) arrives at a node, which continues it from its ticket.
+
+1. The role must still be able to log in, and to use the database.
+2. The leader hands the session's locks over from its last node (`transactions.advisory`), so that the replay neither
+   waits for the session's former self, nor lets anybody else come first.
+3. If statements are unanswered, the log decides about them. The session proposes an entry with the last one's number,
+   which writes nothing. The outcome table lets only one entry have this number, and none a lower one afterwards. So
+   either that statement has committed and this is its answer, or no statement that the last node has ever got can
+   commit any more, even if that node was only paused. Sequence numbers thus serve as the epochs of fencing.
+4. Its listener gets the notifications after the last one that the client has.
+
+Any step may fail, and be repeated on another node with the same ticket.
+"""
+
+from __future__ import annotations
+
+from dataclasses import replace
+from typing import Final
+
+from mynode.base.errors import MyNodeError, NodeBusyError, NotProvenError, OutcomeUnknownError, ProtocolViolationError
+from mynode.base.sql_errors import PartlyCommittedError
+from mynode.machine.outcomes import Committed, Conflicted, Refused, stored_outcome
+from mynode.mvcc.view import ReadView
+from mynode.relation.temporary import temporary_schemas
+from mynode.session.admission import admit
+from mynode.session.api import Completion, Move, StatementRequest
+from mynode.session.data import SessionData
+from mynode.session.effects import Backoff, OpenFreshView
+from mynode.session.roaming import NUMBERS, OPENING, Roaming
+from mynode.session.runner import Runner
+from mynode.session.settings import Settings
+from mynode.session.state import SessionState
+from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view, store_error
+from mynode.session.tickets import Opening, Ticket, Transactional
+from mynode.session.transaction_block import TransactionBlock
+from mynode.sql.engine import SqlEngine
+from mynode.sql.syntax import ast
+from mynode.transactions.advisory import locks_lost
+from mynode.transactions.coordinator import Submission
+
+_ARRIVED: Final = WriteResult(Completion("MOVE", -1))
+_FENCE: Final = NodeBusyError("the session has moved to another node")
+_ENCODED_FENCE: Final = encode_result(_FENCE)
+
+
+def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: Move) -> Steps[None]:
+    """Let the session in. The text of the request is that of the last unanswered statement, if it may be a COMMIT."""
+    data, roaming = runner.data, runner.data.roaming
+    if roaming is None or roaming.has_arrived:
+        raise ProtocolViolationError("only a new session can come with a ticket")
+    ticket = roaming.ticket
+    if data.number != ticket.pid:
+        raise NodeBusyError("the session has not ended on this node yet")
+    view = yield from open_view(OpenFreshView())
+    _let_in(runner, engine, roaming, view)
+    opening = None if move.opening is None else roaming.seal.unsealed(OPENING, ticket.session, move.opening, Opening)
+    if opening is not None:
+        _open(data, request, opening)
+    has_all_locks = True
+    if opening is not None or move.unanswered or ticket.locks is not None:
+        roaming.keeps_locks = ticket.locks is not None
+        has_all_locks = yield from data.advisory.adopt(ticket.node, ticket.locks, view)
+    outcome = (yield from _settle(request, move, view)) if move.unanswered else None
+    if outcome is None and not has_all_locks:
+        raise locks_lost()
+    answer = _ARRIVED if outcome is None else _answer(outcome)
+    numbers = move.numbers_at_opening if opening is not None and outcome is None else move.numbers
+    if numbers and (outcome is None or opening is not None):  # An outcome does not say which numbers it took.
+        data.last_numbers = dict(roaming.seal.unsealed(NUMBERS, ticket.session, numbers, list[tuple[int, int]]))
+    if outcome is not None:
+        yield from _after_outcome(runner, engine, roaming, request, opening, has_failed=isinstance(answer, MyNodeError))
+    data.backend.listen_from(move.heard, ticket.committed.channels | ticket.pending.channels)
+    roaming.has_arrived, roaming.has_settled, roaming.keeps_locks = True, outcome is not None, False
+    if isinstance(answer, MyNodeError):
+        yield runner.error(request, answer, retryable=False)
+    else:
+        yield runner.done(request, answer, outcome.version if isinstance(outcome, Committed) else view.version)
+
+
+def _let_in(runner: Runner, engine: SqlEngine, roaming: Roaming, view: ReadView) -> None:
+    data, ticket, catalog = runner.data, roaming.ticket, engine.catalog(view)
+    role = catalog.roles.get(ticket.user)
+    is_proven = not ticket.credential or ticket.credential == roaming.seal.credential(catalog.roles, ticket.user)
+    if role is None or role.id != ticket.user_id or not is_proven:
+        raise NotProvenError(
+            f'the session cannot move to another node: the login of role "{ticket.user}" has changed',
+            hint="Connect again.",
+        )
+    state = SessionState()
+    for name, text in ticket.prepared.items():
+        state = state.with_prepared(name, text)
+    data.prepare(state)
+    _take_over(data, ticket, ticket.committed)
+    data.own_names = ticket.own_names
+    if ticket.database:
+        admit(data.backend, catalog, ticket.user, ticket.database, runner.now())
+        data.needs_defaults = False
+
+
+def _take_over(data: SessionData, ticket: Ticket, part: Transactional) -> None:
+    data.use(Settings(part.settings, {}, ticket.initial, ticket.defaults, part.channels))
+    data.settled = data.state.settings
+    data.use_temporary(part.temporary)
+
+
+def _open(data: SessionData, request: StatementRequest, opening: Opening) -> None:
+    settings = data.state.settings
+    data.block = TransactionBlock(request.sequence, is_read_only=False, now=opening.now, settings=settings)
+    data.block.set_modes(opening.isolation, opening.is_read_only)
+
+
+def _settle(request: StatementRequest, move: Move, view: ReadView) -> Steps[Committed | Refused | None]:
+    """The outcome of the last unanswered statement; None if it has none, and never will."""
+    submission, attempt = Submission(request.session_id, move.unanswered, move.floor), 1
+    while True:
+        outcome = stored_outcome(view, submission.session, submission.sequence, floor=submission.floor) or (
+            yield from store_error(submission, _FENCE, view, is_clean_up=True)
+        )
+        if not isinstance(outcome, Conflicted):
+            return None if isinstance(outcome, Committed) and outcome.result == _ENCODED_FENCE else outcome
+        attempt += 1  # This node is so far behind that its view cannot be validated.
+        yield Backoff(attempt)
+        view = yield from open_view(OpenFreshView())
+
+
+def _answer(outcome: Committed | Refused) -> WriteResult | MyNodeError:
+    answer = outcome.to_error() if isinstance(outcome, Refused) else decode_result(outcome.result)
+    if isinstance(answer, MyNodeError) and answer.sqlstate == PartlyCommittedError.sqlstate and not answer.context:
+        return OutcomeUnknownError(answer.message, hint=answer.hint)  # It may still be running on its node.
+    return answer
+
+
+def _after_outcome(
+    runner: Runner,
+    engine: SqlEngine,
+    roaming: Roaming,
+    request: StatementRequest,
+    opening: Opening | None,
+    *,
+    has_failed: bool,
+) -> Steps[None]:
+    """Do to the session what the statement has done on its node."""
+    data, ticket = runner.data, roaming.ticket
+    data.end_block()
+    if has_failed:
+        return
+    runner.committed = request.sequence
+    _take_over(data, ticket, ticket.pending)
+    if data.temporary is None:  # The statement may have created the first temporary table.
+        view, name = (yield from open_view(OpenFreshView())), roaming.next_schema()
+        if any(schema == name for _, schema in temporary_schemas(view)):
+            data.begin_temporary(roaming.random)
+    if opening is not None and isinstance(control := engine.parse(request.sql).control, ast.Commit) and control.chains:
+        _open(data, request, replace(opening, now=runner.now()))
