@@ -10,7 +10,6 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import AbstractContextManager, suppress
 from functools import cached_property, partial
 from itertools import count, groupby
-from operator import itemgetter
 from typing import Final
 
 from msgspec import structs
@@ -36,13 +35,15 @@ from mynode.relation.subscriptions import Subscription, start_of
 from mynode.sql.binding.privileges import is_member
 from mynode.sql.execution.acting import as_before
 from mynode.sql.execution.context import Execution, ExecutionContext
+from mynode.sql.prepared import PreparedStatement
 from mynode.sql.syntax.keywords import always_quoted
-from mynode.values.types import Row, extension_of, is_comparable
+from mynode.values.types import Row, extension_of, is_comparable, is_composite
 
 _SHOWN_CHARS: Final = 64
 _RESTRICTED: Final = Restriction(is_action=False, hidden=frozenset())
 
 type _Change = Insert | Update | Delete | Truncate
+type _Aimed = tuple[tuple[_Target, ...], _Change]
 
 
 class MissingRowError(SqlError):
@@ -81,12 +82,15 @@ class Applier:
 
     def apply(self, messages: Iterable[bytes]) -> int:
         """Apply the messages of `steps.Changes`. Returns the LSN of the last commit that had a change, or 0."""
-        for role, changes in groupby(self._changes(messages), lambda pair: self._role_for_all(pair[0])):
-            with self._acting_as(role):
-                for (targets, kind), run in groupby(changes, lambda pair: (pair[0], type(pair[1]))):
-                    if kind is Insert:
-                        targets[0].insert([change.new for _, change in run if isinstance(change, Insert)])
-                    for change in () if kind is Insert else map(itemgetter(1), run):
+        for (targets, kind), pairs in groupby(
+            _by_table(self._changes(messages)), lambda pair: (pair[0], type(pair[1]))
+        ):
+            changes = [change for _, change in pairs]
+            with self._acting_as(self._role_for_all(targets)):
+                if kind is Insert:
+                    targets[0].insert([change.new for change in changes if isinstance(change, Insert)])
+                else:
+                    for change in changes:
                         self._apply_one(targets, change)
         return self._last_commit
 
@@ -100,11 +104,11 @@ class Applier:
                 names = ", ".join(target.name for target in targets)
                 self._statements.run(f"TRUNCATE {names}{' RESTART IDENTITY' * change.restarts_identity}", ())
 
-    def _changes(self, messages: Iterable[bytes]) -> Iterator[tuple[tuple[_Target, ...], _Change]]:
+    def _changes(self, messages: Iterable[bytes]) -> list[_Aimed]:
         """The changes that are wanted here, with their tables. They are decoded first, under the node's own role."""
         relations: dict[int, Relation] = {}
         targets: dict[int, _Target | None] = {}
-        found: list[tuple[tuple[_Target, ...], _Change]] = []
+        found: list[_Aimed] = []
         lsn = 0
 
         def target_of(oid: int) -> _Target | None:
@@ -127,7 +131,7 @@ class Applier:
                     if wanted := tuple(filter(None, map(target_of, oids))):
                         found.append((wanted, message))
                         self._last_commit = lsn
-        return iter(found)
+        return found
 
     def _target(self, relation: Relation) -> _Target | None:
         """None if the table is not subscribed yet; it is after ALTER SUBSCRIPTION ... REFRESH PUBLICATION."""
@@ -158,6 +162,20 @@ class Applier:
         return as_before(identity()._replace(role=role, restriction=_RESTRICTED), self._context)
 
 
+def _by_table(changes: list[_Aimed]) -> list[_Aimed]:
+    """Each table's changes together, so that its rows are inserted at once, unless something can tell the difference.
+
+    Foreign keys are off, and other sessions see the step only as a whole.
+    """
+    places: dict[tuple[_Target, ...], int] = {}
+    for targets, _ in changes:
+        places.setdefault(targets, len(places))
+    names = [target.name for targets in places for target in targets]
+    if len(set(names)) < len(names) or any(target.sees_others for targets in places for target in targets):
+        return changes
+    return sorted(changes, key=lambda pair: places[pair[0]])
+
+
 class _Statements:
     """Runs statements as parts of the one that has this context."""
 
@@ -165,11 +183,19 @@ class _Statements:
         self._context, self._transaction = context, context.transaction
         self._engine = context.engine or unreachable("a catalog was loaded")
         self.catalog = context.unrecorded_catalog()
+        self._known: dict[str, PreparedStatement] = {}
+        """Those that have run since anything could change the catalog. A table's changes all have the same role."""
 
     def run(self, sql: str, values: Row) -> int:
         """Returns the number of changed rows."""
         pause_if_due()
+        if (prepared := self._known.get(sql)) is not None:
+            return _finished(prepared.run_again(self._inner(values)))
         prepared = self._engine.prepare(self._engine.parse(sql), self._transaction, values)
+        if prepared.uses_routines or sql.startswith("TRUNCATE"):
+            self._known.clear()
+        else:
+            self._known[sql] = prepared
         return _finished(prepared.run(self._inner(values)))
 
     def run_for_all(self, sql: str, rows: Sequence[Row]) -> bool:
@@ -285,6 +311,14 @@ class _Target:
         values = ", ".join(text[:_SHOWN_CHARS] + "..." * (len(text) > _SHOWN_CHARS) for text in texts)
         return f"{what} ({names})=({values})."
 
+    @property
+    def sees_others(self) -> bool:
+        """Whether its changes can depend on those of another table: through a trigger, a routine, or a partition."""
+        table, catalog = self._table, self._statements.catalog
+        own = (column.default for column in table.columns if column not in self._columns)
+        has_calls = bool(catalog.routines) and (bool(table.checks) or any(own))
+        return has_calls or table.partitioning is not None or any(trigger.mode in "RA" for trigger in table.triggers)
+
     @cached_property
     def _insert_text(self) -> str:
         if not self._quoted:
@@ -321,11 +355,11 @@ class _Target:
         return f"{change} WHERE {condition}"
 
     def _condition(self, searched: Sequence[int], numbers: Iterator[int]) -> str:
-        """The other columns of the look-up are NULL. A composite value of NULLs is not, so IS NULL will not do."""
+        """The other columns of the look-up are NULL. IS NULL would also hold for a composite value of NULLs."""
         return " AND ".join(
             f"{self._compared(at)} ${next(numbers)}"
             if at in searched
-            else f"{self._quoted[at]} IS NOT DISTINCT FROM NULL"
+            else f"{self._quoted[at]}{'::text' * is_composite(self._columns[at].type)} IS NULL"
             for at in self._lookup
         )
 

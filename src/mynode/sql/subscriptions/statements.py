@@ -140,7 +140,8 @@ class _Change:
                 "SET (slot_name = NONE) to disassociate it from the slot."
             )
             raise
-        put_subscription(self._transaction, replace(own, is_dropped=True, is_enabled=False, revision=own.revision + 1))
+        own = replace(own, revision=own.revision + 1, enabled_revision=own.revision + 1)  # No old error stops this.
+        put_subscription(self._transaction, replace(own, is_dropped=True, is_enabled=False))
 
     def alter(self, name: str, action: syntax.Alter) -> None:
         old = self._owned(name)
