@@ -28,6 +28,8 @@ lazy from mynode.cluster.admin.status import show_status
 lazy from mynode.cluster.faults import Action, Fault
 lazy from mynode.console.fault import send_fault
 lazy from mynode.console.server import run_console
+lazy from mynode.importer.main import run_import
+lazy from mynode.importer.options import Mode
 lazy from mynode.inspect.check import run_check
 lazy from mynode.inspect.dump import run_dump
 lazy from mynode.inspect.repair import run_repair
@@ -255,6 +257,26 @@ def export(
     raise typer.Exit(
         export_database(target, database, output, "csv" if spreadsheet else output_format, for_spreadsheet=spreadsheet)
     )
+
+
+@app.command("import")
+@_with_access
+def import_database(
+    source: Annotated[str, typer.Argument(metavar="URL", help="The source: postgresql://USER@HOST:PORT/DATABASE.")],
+    addresses: _Addresses = None,
+    database: Annotated[
+        str | None, typer.Option("--database", "-d", help="The new or empty database; by default the source's name.")
+    ] = None,
+    follow: Annotated[bool, typer.Option("--follow", help="Keep up with the source's writes until --finish.")] = False,
+    finish: Annotated[bool, typer.Option("--finish", help="End --follow, once the source's writes stop.")] = False,
+    abort: Annotated[bool, typer.Option("--abort", help="Give the import up, and clean up the source.")] = False,
+    skip_refused: Annotated[bool, typer.Option("--skip-refused", help="Leave out what MyNode refuses.")] = False,
+) -> None:
+    """Move a database in from PostgreSQL or another cluster. If it is interrupted, run it again."""
+    if finish and abort:
+        raise ConfigError("--finish cannot be combined with --abort")
+    mode: Mode = "abort" if abort else "finish" if finish else "follow" if follow else "copy"
+    raise typer.Exit(run_import(source, _joined(addresses), database, mode, skips_refused=skip_refused))
 
 
 @app.command()

@@ -75,6 +75,11 @@ class Certificates:
         self._kept: dict[Callable[[], ssl.SSLContext], tuple[object, ssl.SSLContext]] = {}
         self._throttle = LogThrottle()
 
+    @property
+    def files(self) -> tuple[Path, Path | None, Path | None]:
+        """`ca`, `cert` and `key`, for a library that reads them itself."""
+        return self._ca, self._cert, self._key
+
     def for_clients(self, protocol: str = GRPC) -> ssl.SSLContext:
         """The context for connections to a node. Raises `ConfigError` if the files cannot be used."""
         return self._current(self._make_for_clients) if protocol == GRPC else self._make_for_clients(protocol)

@@ -1,0 +1,121 @@
+"""The first step of an import: the database, its roles, its settings and its schema. It happens whole or not at all."""
+
+from __future__ import annotations
+
+import secrets
+from contextlib import ExitStack
+from typing import Final
+
+import psycopg
+
+from mynode.base.errors import OperationRefusedError
+from mynode.importer import following, rows
+from mynode.importer.access import Roles, server_settings
+from mynode.importer.dump import Dump, PgDump
+from mynode.importer.options import ImportOptions
+from mynode.importer.record import SCHEMA, Record, create_record
+from mynode.importer.servers import Connection, column, connect, is_passing, say, value
+from mynode.importer.trial import Trial, describe
+from mynode.sql.syntax.keywords import always_quoted
+
+_LOCALE: Final = "datlocprovider", "datcollate", "datctype", "datlocale", "daticulocale", "daticurules"
+
+
+def identity_of(source: Connection) -> str:
+    """See `Record.source`."""
+    return str(value(source, "SELECT datname || ' ' || oid FROM pg_database WHERE datname = current_database()"))
+
+
+def begin(options: ImportOptions, database: str, source: Connection, cluster: Connection, *, exists: bool) -> None:
+    """Raises `OperationRefusedError` after it has listed what is refused. Then nothing has changed.
+
+    Args:
+        cluster: a connection to another database of the target.
+    """
+    if not value(cluster, "SELECT rolsuper FROM pg_roles WHERE rolname = current_user"):
+        raise OperationRefusedError("only a superuser of the cluster can import a database", hint="Use --user.")
+    dump = PgDump(options.source, source.info.server_version).schema(database)
+    with ExitStack() as unless_loaded:
+        refusals = [] if exists else _create(cluster, dump, database)
+        if not exists:
+            unless_loaded.callback(_drop_if_empty, options, cluster, database)
+        with connect(options.conninfo(database)) as target:
+            if not _is_empty(target):
+                raise OperationRefusedError(f'the database "{database}" is not empty', hint="Use --database.")
+            if exists and (there := _locale(source)) != (here := _locale(target)):
+                refusals.append(f"the sort order {there}\n      the database exists with {here} (Use --database.)")
+            _load(options, dump, source, target, refusals)
+        unless_loaded.pop_all()
+
+
+def _create(cluster: Connection, dump: Dump, database: str) -> list[str]:
+    """If the locale is refused, the schema is still tried."""
+    try:
+        cluster.execute(dump.create)
+    except psycopg.Error as error:
+        if is_passing(error):
+            raise
+        cluster.execute(f"CREATE DATABASE {always_quoted(database)} TEMPLATE template0")
+        return [describe(dump.create, error)]
+    return []
+
+
+def _drop_if_empty(options: ImportOptions, cluster: Connection, database: str) -> None:
+    """It is not empty if only the answer to the commit was lost."""
+    with connect(options.conninfo(database)) as target:
+        is_empty = _is_empty(target)
+    if is_empty:
+        cluster.execute(f"DROP DATABASE {always_quoted(database)}")
+
+
+def _is_empty(target: Connection) -> bool:
+    own = "(SELECT oid FROM pg_namespace WHERE nspname !~ '^pg_' AND nspname <> 'information_schema')"
+    return not column(target, f"SELECT 1 FROM pg_class WHERE relnamespace IN {own} LIMIT 1")
+
+
+def _locale(connection: Connection) -> str:
+    row = value(connection, "SELECT to_json(d) FROM pg_database d WHERE datname = current_database()")
+    return "/".join(row[name].lower().replace("-", "") for name in _LOCALE if row.get(name))
+
+
+def _load(options: ImportOptions, dump: Dump, source: Connection, target: Connection, refusals: list[str]) -> None:
+    database, name = value(target, "SELECT current_database()"), f"{SCHEMA}_{secrets.token_hex(4)}"
+    with connect(options.source, as_it_is=True) as there, connect(options.conninfo(database), as_it_is=True) as here:
+        settings = server_settings(there, here, database)
+    roles, tables, trial = Roles(source, target, dump), rows.tables_of(source), Trial(target)
+    with target.transaction():
+        if options.follows:
+            trial.check(following.probe(options, source, name), "--follow")
+            trial.refusals += following.obstacles(source)
+        if trial.refusals:
+            _refuse(trial.refusals)
+        trial.run((*roles.statements(), *dump.objects))
+        trial.run_if_possible((*settings, *roles.settings(database)))
+        trial.run(dump.of_database)
+        trial.check_bodies(dump.objects)
+        if refusals := refusals + trial.refusals:
+            more = [f"and {trial.consequences:,} more statements that need these"] * bool(trial.consequences)
+            _list("MyNode refuses:", refusals + more)
+            if not options.skips_refused:
+                raise OperationRefusedError(
+                    "nothing was imported", hint="Change the source, or go on without these with --skip-refused."
+                )
+        created = {each.name for each in rows.tables_of(target)}
+        kept = tuple(each for each in tables if each.name in created)
+        for table in kept if options.follows else ():
+            if table.lacks_identity:  # The way back publishes it, which would make the application's updates fail.
+                target.execute(f"ALTER TABLE {table.name} REPLICA IDENTITY FULL")
+        subscription = name if options.follows else None
+        create_record(target, Record(identity_of(source), subscription, kept, dump.digest, tuple(trial.postponed)))
+    say(f'created the schema in the database "{database}": {len(kept):,} tables')
+    if roles.new_names:
+        say(f"created the roles {', '.join(roles.new_names)}")
+
+
+def _refuse(obstacles: list[str]) -> None:
+    _list("The cluster cannot follow the source:", obstacles)
+    raise OperationRefusedError("nothing was imported")
+
+
+def _list(title: str, lines: list[str]) -> None:
+    say("\n  ".join((title, *lines)))

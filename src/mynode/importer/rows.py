@@ -1,0 +1,152 @@
+"""Copies and compares the data: rows, sequences, large objects and materialized views."""
+
+from __future__ import annotations
+
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from hashlib import blake2b
+from itertools import batched
+from typing import Final, NamedTuple
+
+import psycopg
+
+from mynode.base.frozen import replace
+from mynode.cluster.admin.progress import Progress
+from mynode.importer.dump import PgDump
+from mynode.importer.record import SCHEMA, Record, SourceTable, read_record, write_record
+from mynode.importer.servers import Connection, column, say, value
+from mynode.sql.syntax.keywords import always_quoted, string_literal
+
+_RELATIONS: Final = (
+    "FROM pg_class c JOIN pg_namespace n ON n.oid = c.relnamespace "
+    f"WHERE n.nspname !~ '^pg_' AND n.nspname NOT IN ('information_schema', '{SCHEMA}')"
+)
+_SEQUENCES_AT_ONCE: Final = 100
+
+
+class Digest(NamedTuple):
+    """The same for tables with the same rows, in any order."""
+
+    rows: int
+    checksum: int
+
+
+def tables_of(connection: Connection) -> list[SourceTable]:
+    """The tables that hold rows."""
+    columns: dict[int, list[str]] = {}
+    for oid, name in connection.execute(
+        "SELECT attrelid, attname FROM pg_attribute WHERE attnum > 0 AND NOT attisdropped AND attgenerated = '' "
+        f"AND attrelid IN (SELECT c.oid {_RELATIONS} AND relkind = 'r') ORDER BY attnum"
+    ):
+        columns.setdefault(oid, []).append(always_quoted(name))
+    usable = "SELECT indrelid, indisprimary, indisreplident FROM pg_index WHERE indisvalid AND indimmediate"
+    indexes = connection.execute(usable).fetchall()
+    identified = {(oid, "d") for oid, is_primary, _ in indexes if is_primary}
+    identified |= {(oid, "i") for oid, _, is_chosen in indexes if is_chosen}
+    return [
+        SourceTable(
+            _qualified(schema, name),
+            tuple(columns.get(oid, ())),
+            is_logged=persistence == "p",
+            lacks_identity=identity != "f" and (oid, identity) not in identified,
+            identity="DEFAULT" if identity == "d" else "NOTHING",
+        )
+        for oid, schema, name, persistence, identity in connection.execute(
+            f"SELECT c.oid, nspname, relname, relpersistence, relreplident {_RELATIONS} AND relkind = 'r' ORDER BY 2, 3"
+        )
+    ]
+
+
+def _qualified(schema: str, name: str) -> str:
+    return f"{always_quoted(schema)}.{always_quoted(name)}"
+
+
+def _names(connection: Connection, condition: str) -> list[str]:
+    found = connection.execute(f"SELECT nspname, relname {_RELATIONS} AND {condition} ORDER BY c.oid")
+    return [_qualified(*row) for row in found]
+
+
+def _lines(connection: Connection, table: SourceTable) -> Iterator[memoryview | bytes | bytearray]:
+    with connection.cursor().copy(f"COPY (SELECT {', '.join(table.columns)} FROM ONLY {table.name}) TO STDOUT") as copy:
+        yield from copy
+
+
+def copy_tables(source: Connection, target: Connection, tables: Sequence[SourceTable]) -> None:
+    """Give the tables the rows of the source's snapshot, each in one transaction. Keep those that have them already."""
+    for table in tables:  # The lock keeps TRUNCATE away, after which the snapshot would find no rows.
+        source.execute(f"SELECT 1 FROM ONLY {table.name} LIMIT 0")
+    for number, table in enumerate(tables, 1):
+        what = f"table {number} of {len(tables)}, {table.name}:"
+        has_rows = column(target, f"SELECT 1 FROM {table.name} LIMIT 1")
+        if has_rows and difference(source, target, table) is None:
+            say(f"{what} was copied before")
+            continue
+        progress, listed = Progress(f"{what} copied"), f" ({', '.join(table.columns)})" * bool(table.columns)
+        with target.transaction():
+            target.execute("SET LOCAL session_replication_role = replica")
+            if has_rows:
+                target.execute(f"DELETE FROM {table.name}")
+            with target.cursor().copy(f"COPY {table.name}{listed} FROM STDIN") as copy:
+                for lines in batched(_lines(source, table), 64, strict=False):
+                    copy.write(data := b"".join(lines))
+                    progress.add(len(lines), len(data))
+        progress.end()
+        say(f"{what} {progress.records:,} rows")
+
+
+def complete_schema(source: Connection, target: Connection) -> None:
+    """After the first copy: add the postponed constraints, and fill the materialized views like the source's."""
+    with target.transaction():
+        target.execute(f"LOCK TABLE {SCHEMA}.record")
+        record: Record | None = read_record(target)
+        if record is not None and record.postponed:
+            for statement in record.postponed:
+                target.execute(statement)
+            write_record(target, replace(record, postponed=()))
+    filled = set(_names(source, "relkind = 'm' AND relispopulated"))
+    for name in _names(target, "relkind = 'm' AND NOT relispopulated"):  # The dump has created them in a good order.
+        if name in filled:
+            say(f"refreshing {name}")
+            with target.transaction():
+                target.execute("SET LOCAL search_path = DEFAULT")
+                target.execute(f"REFRESH MATERIALIZED VIEW {name}")
+
+
+def copy_sequences(source: Connection, target: Connection) -> None:
+    """Let each sequence go on where the source's is."""
+    names = sorted(set(_names(source, "relkind = 'S'")) & set(_names(target, "relkind = 'S'")))
+    for some in batched(names, _SEQUENCES_AT_ONCE, strict=False):
+        query = " UNION ALL ".join(f"SELECT {string_literal(name)}, last_value, is_called FROM {name}" for name in some)
+        if changed := set(source.execute(query)) - set(target.execute(query)):
+            calls = (f"setval({string_literal(name)}, '{last}', {is_called})" for name, last, is_called in changed)
+            target.execute(f"SELECT {', '.join(calls)}")
+
+
+def copy_large_objects(source: Connection, target: Connection, pg_dump: PgDump) -> None:
+    """Replace the target's large objects by the source's. Logical replication does not carry them."""
+    target.execute("SELECT count(lo_unlink(oid)) FROM pg_largeobject_metadata")
+    if count := value(source, "SELECT count(*) FROM pg_largeobject_metadata"):
+        say(f"copying {count:,} large objects")
+        for statement in pg_dump.large_objects():
+            target.execute(statement)
+
+
+def difference(source: Connection, target: Connection, table: SourceTable) -> str | None:
+    """How the table differs in the two snapshots, if it does."""
+    with ThreadPoolExecutor(1) as beside:
+        reading = beside.submit(_digest, source, table)
+        try:
+            here, there = _digest(target, table), reading.result()
+        except psycopg.Error, KeyboardInterrupt:
+            source.cancel_safe()
+            raise
+    if here.rows != there.rows:
+        return f"the source has {there.rows:,} rows, and the copy {here.rows:,}"
+    return None if here == there else f"some of its {here.rows:,} rows have other values"
+
+
+def _digest(connection: Connection, table: SourceTable) -> Digest:
+    rows = checksum = 0
+    for line in _lines(connection, table):
+        rows, checksum = rows + 1, checksum + int.from_bytes(blake2b(line, digest_size=16).digest())
+    return Digest(rows, checksum)

@@ -1,0 +1,163 @@
+"""`mynode import` from a real PostgreSQL, and the commands of docs/moving.md."""
+
+from __future__ import annotations
+
+import os
+import re
+import shlex
+import shutil
+import signal
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+import trio
+
+from tests.support.examples import IS_SOAK
+from tests.support.forked_nodes import ForkedProcess, run_mynode, running_node
+from tests.support.source_server import SourceServer, eventually, run, source_server
+
+pytestmark = [pytest.mark.cluster, pytest.mark.skipif(not shutil.which("postgres"), reason="needs PostgreSQL")]
+PAGE = (Path(__file__).parents[2] / "docs" / "moving.md").read_text("utf-8")
+SHOP = (
+    "CREATE TABLE orders (id serial PRIMARY KEY, item text); CREATE TABLE log (line text)",
+    "INSERT INTO orders (item) VALUES ('first'); INSERT INTO log VALUES ('a'), ('a')",
+)
+CONTENTS = "SELECT array(SELECT o::text FROM orders o ORDER BY id), array(SELECT line FROM log ORDER BY 1)"
+LEFT_BEHIND = (
+    "SELECT slot_name::text FROM pg_replication_slots UNION ALL SELECT pubname FROM pg_publication "
+    "UNION ALL SELECT relname FROM pg_class WHERE relreplident = 'f'"
+)
+
+
+@pytest.fixture(scope="module")
+def server() -> Iterator[SourceServer]:
+    with source_server() as running:
+        yield running
+
+
+@pytest.fixture(scope="module")
+def node(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    with running_node(tmp_path_factory.mktemp("node")) as address:
+        yield address
+
+
+def _started(arguments: list[str], output: Path, awaited: str) -> ForkedProcess:
+    output.touch()
+    process = ForkedProcess(arguments, os.environ, output)
+    eventually(lambda: bool(re.search(f"{awaited}|error", output.read_text())), True)
+    return process
+
+
+async def test_the_page(server: SourceServer, node: str, tmp_path: Path) -> None:
+    """The second cluster is the first one, which saves a node."""
+    page = PAGE.replace("old:5432", f"127.0.0.1:{server.port}").replace("db1:9601", node).replace("other1:9601", node)
+    steps = iter(re.findall(r"^ +\$ (.*)\n((?: {4,}[^$ \n].*\n)*)", page, re.MULTILINE))
+    old, new = server.url("shop"), f"postgresql://mynode@{node}/shop"
+
+    def check(said: str, printed: str) -> None:
+        assert set(map(str.strip, printed.splitlines())) <= set(said.splitlines()), said
+
+    async def step(*, repeats: bool = False) -> None:
+        command, printed = next(steps)
+        if command.startswith("mynode"):
+            code, said = await run_mynode(*shlex.split(command)[1:])
+            assert code == 0, said
+            return check(said, printed)
+        with trio.fail_after(60):
+            while True:
+                said = (await trio.run_process(["bash", "-o", "pipefail", "-c", command], capture_stdout=True)).stdout
+                if not repeats or said.decode().strip() == printed.strip():
+                    return None
+                await trio.sleep(0.2)
+
+    run(server.url(), "CREATE DATABASE shop")
+    run(old, *SHOP)
+    command, printed = next(steps)
+    following = _started(shlex.split(command)[1:], tmp_path / "follow", "caught up")
+    check((tmp_path / "follow").read_text(), printed)
+    run(old, "SET synchronous_commit = off", "UPDATE log SET line = 'b'; INSERT INTO orders (item) VALUES ('last')")
+    await step()
+    assert await following.wait() == 0
+    assert run(old, LEFT_BEHIND) == []
+    assert run(new, CONTENTS) == [(["(1,first)", "(2,last)"], ["b", "b"])]
+    assert run(new, "SHOW transaction_isolation") == [("read committed",)]
+
+    await step()
+    await step()
+    assert run(new, "UPDATE log SET line = 'c'", "INSERT INTO orders (item) VALUES ('new') RETURNING id") == [(3,)]
+    await step(repeats=True)
+    await step()
+    await step()
+    assert run(old, CONTENTS) == run(new, CONTENTS)
+    assert run(old, "SELECT nextval('orders_id_seq') > 3") == [(True,)]
+
+    await step()
+    assert run(f"{new}_restored", CONTENTS) == run(new, CONTENTS)
+    assert next(steps, None) is None
+
+
+async def test_refusals_are_listed_first_and_the_rest_is_moved_whole(server: SourceServer, node: str) -> None:
+    run(server.url(), "CREATE DATABASE rich TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'de'")
+    run(
+        old := server.url("rich"),
+        "CREATE ROLE readers; CREATE ROLE app LOGIN PASSWORD 'x' IN ROLE readers; CREATE ROLE stranger",
+        """ALTER ROLE app SET search_path = "My s", public; ALTER DATABASE rich SET timezone = 'Europe/Oslo'""",
+        'CREATE SCHEMA "My s"; CREATE TABLE "My s"."T%" (name text PRIMARY KEY, n int GENERATED ALWAYS AS (7) STORED)',
+        """INSERT INTO "My s"."T%" VALUES ('Z'), ('ä'); GRANT SELECT ON "My s"."T%" TO readers""",
+        "CREATE TABLE a (n int); INSERT INTO a VALUES (0); ALTER TABLE a ADD CONSTRAINT c CHECK (n > 0) NOT VALID",
+        "COMMENT ON CONSTRAINT c ON a IS 'since today'; CREATE MATERIALIZED VIEW total AS SELECT count(*) FROM a",
+        "CREATE SEQUENCE s; SELECT setval('s', 50, false), lo_from_bytea(77, 'large')",
+        "CREATE FUNCTION text() RETURNS text LANGUAGE sql AS $$SELECT '\n\\connect x;\n'$$",
+        "CREATE TABLE heir () INHERITS (a); CREATE INDEX ON heir (n); CREATE RULE r AS ON DELETE TO a DO NOTHING",
+    )
+    cluster, new = (f"postgresql://mynode@{node}/{name}" for name in ("mynode", "rich"))
+    before = run(cluster, names := "SELECT datname FROM pg_database UNION SELECT rolname FROM pg_roles ORDER BY 1")
+    code, said = await run_mynode("import", old, node)
+    assert (code, run(cluster, names)) == (1, before)
+    assert re.findall(r"^  (\S.*)", said, re.MULTILINE) == [
+        "CREATE TABLE public.heir",
+        "CREATE RULE r AS",
+        "and 2 more statements that need these",
+    ]
+    code, said = await run_mynode("import", old, node, "--skip-refused")
+    assert code == 0, said
+    for query in (
+        'SELECT * FROM "My s"."T%" ORDER BY name',
+        "SELECT n, (TABLE total), nextval('s'), lo_get(77), text(), current_setting('timezone') FROM a",
+        "SELECT convalidated, obj_description(oid, 'pg_constraint') FROM pg_constraint WHERE conrelid = 'a'::regclass",
+        """SELECT rolpassword FROM pg_authid WHERE rolname = 'app' AND pg_has_role(oid, 'readers', 'USAGE')""",
+    ):
+        assert run(new, query) == run(old, query)
+    if IS_SOAK:
+        assert (await run_mynode("import", new, node, "--database=richer"))[0] == 0
+    assert run(new, "SELECT count(*) FROM pg_roles WHERE rolname = 'stranger'") == [(0,)]
+    assert run(new.replace("mynode@", "app:x@"), "SHOW search_path") == [('"My s", public',)]
+
+
+async def test_an_interrupted_import_goes_on_or_is_aborted(server: SourceServer, node: str, tmp_path: Path) -> None:
+    run(server.url(), "CREATE DATABASE cut")
+    run(old := server.url("cut"), *SHOP)
+    arguments, new = ["import", old, node], f"postgresql://mynode@{node}/cut"
+    following = _started([*arguments, "--follow"], tmp_path / "first", "created the schema")
+    following.send_signal(signal.SIGKILL)
+    await following.wait()
+    following = _started([*arguments, "--follow"], tmp_path / "second", "caught up")
+    run(new, "INSERT INTO orders VALUES (2, 'in the way')")
+    run(old, "INSERT INTO orders (item) VALUES ('second')")
+    assert await following.wait() == 1
+    assert "Remote row (id, item)=(2, second)" in (tmp_path / "second").read_text()
+    assert (await run_mynode(*arguments, "--abort"))[0] == 0
+    assert run(old, LEFT_BEHIND) == run(new, "SELECT * FROM mynode_subscriptions") == []
+
+
+async def test_a_difference_is_reported(server: SourceServer, node: str, tmp_path: Path) -> None:
+    run(server.url(), "CREATE DATABASE differs")
+    run(old := server.url("differs"), *SHOP)
+    following = _started(["import", old, node, "--follow"], tmp_path / "follow", "caught up")
+    run(f"postgresql://mynode@{node}/differs", "UPDATE orders SET item = 'changed'")
+    run(old, "CREATE TABLE late ()")
+    code, said = await run_mynode("import", old, node, "--finish")
+    assert (code, await following.wait()) == (1, 0)
+    assert '"public"."orders" differs: some of its 1 rows have other values' in said
+    assert "the source's schema has changed" in said
