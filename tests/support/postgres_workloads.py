@@ -15,11 +15,12 @@ from random import Random
 import trio
 
 from mynode.verification.workloads.basic import SchemaChanges
+from mynode.verification.workloads.changes import Reshuffles
 from mynode.verification.workloads.clients import BY_NAME, Clients, choose_workloads
 from tests.support.postgres_comparison import own_postgres
 
 CLIENTS = 10
-NAMES = [name for name in BY_NAME if name != SchemaChanges.name]
+NAMES = [name for name in BY_NAME if name not in (SchemaChanges.name, Reshuffles.name)]
 """In PostgreSQL, concurrent changes of one table's schema can fail with internal errors."""
 
 

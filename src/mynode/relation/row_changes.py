@@ -12,7 +12,8 @@ checks them for each row. So a change may have to *wait for* another one:
 
 The rest is a topological sort by depth-first search. Most changes wait for nothing, and come in the order of their
 keys, parent tables first. A cycle through a foreign key needs a deferred constraint anyway, and is just cut. A cycle of
-unique values, as when two rows swap theirs, is cut by deleting one row early and inserting it again later.
+unique values, as when two rows swap theirs, is cut by splitting the change of one row in two. The row is deleted early
+and inserted later. If other rows may refer to it, its unique values become NULL meanwhile instead, where they can.
 
 A *node* of the graph is the key of a row, then `_LEAVES` for its deletion or `_ARRIVES` for its new values. The graph
 and the search's stack are in maps that can spill to a file, so memory does not grow with the transaction.
@@ -131,7 +132,7 @@ class _Order:
         waits: for a node, how many others it waits for. Each is under that node and its number, after its kind.
         states: for a node on the stack, the number of its next wait and the node below it; `_DONE` for one that has
             come before its turn. All nodes before `turn` are done too.
-        split: the nodes whose old row is deleted already.
+        split: for the nodes whose old row has given way already, what has become of it.
     """
 
     def __init__(self, writes: Writes, tables: Sequence[TableRows], new_map: Callable[[], WriteSet]) -> None:
@@ -176,6 +177,8 @@ class _Order:
             return key
         note = self._writes.find(note_key(key))
         origin = key if note is None else noted_origin(key, note[0])
+        if origin == NEW and self._tables[key[:TABLE_BYTES]].table.referenced_by:
+            origin = key  # Its children may have stayed, so a parent that is deleted and inserted again is updated.
         return (
             origin if _value(self._moved.find(origin)) == (None if origin == key else key) and origin != NEW else None
         )
@@ -194,7 +197,7 @@ class _Order:
             old = (origin := self._origin(key)) and self._writes.replaced(origin)
         elif node.endswith(_LEAVES) and self._leaver(key) == node:
             old = self._writes.replaced(key)
-        return RowChange(rows, None if self._split and self._split.find(node) else old, new)
+        return RowChange(rows, split[0] if self._split and (split := self._split.find(node)) else old, new)
 
     # --- the graph ----------------------------------------------------------------------------------------------------
 
@@ -281,9 +284,10 @@ class _Order:
                 if (state := self._state(other)) is None:
                     self._states.put(node, number.to_bytes(_NUMBER_BYTES) + below)
                     node, below, number = other, node, 0
-                elif state != _DONE and kind == _MUST and (change := self._change(other)).old is not None:
-                    self._split.put(other, b"")
-                    yield change._replace(new=None)
+                elif state != _DONE and kind == _MUST and not self._split.find(other):
+                    change = self._change(other)
+                    self._split.put(other, parked := _parked(change, is_in_place=self._leaver(other[:-1]) == other))
+                    yield change._replace(new=parked)
                 continue
             if (change := self._change(node)).old is not None or change.new is not None:
                 yield change
@@ -291,6 +295,21 @@ class _Order:
                 self._states.put(node, _DONE)
             node, state = below, (below and _value(self._states.find(below))) or b""
             number, below = int.from_bytes(state[:_NUMBER_BYTES]), state[_NUMBER_BYTES:]
+
+
+def _parked(change: RowChange, *, is_in_place: bool) -> bytes | None:
+    """The old row with NULL for each unique value that it gives up; None if it must be deleted instead."""
+    rows, table = change.rows, change.rows.table
+    if not (is_in_place and change.old and change.new and table.referenced_by):
+        return None
+    old, new = rows.decode(change.old), rows.decode(change.new)
+    unique = [each for each in rows.indexes if each.index.is_unique and any(old[at] != new[at] for at in each.inputs)]
+    changed = {at for each in unique for at in each.inputs if old[at] != new[at]}
+    if any(each.index.expressions or each.index.nulls_are_equal for each in unique):
+        return None
+    if any(table.columns[at].refuses_null or table.columns[at].generated for at in changed):
+        return None
+    return rows.encode(tuple(None if at in changed else value for at, value in enumerate(old)))
 
 
 def _for_each_child(links: Iterable[_Link]) -> Iterable[_Link]:

@@ -7,6 +7,7 @@ data is read once more through every node. A run passes if
 - the history of each register is linearizable: some order of its operations explains what every client saw,
 - each workload of `mynode.verification.workloads` passes its checker: lists, accounts, queues, locks, notifications and
   others,
+- a consumer of logical replication has rebuilt all tables,
 - every change is there, or not there, as the client reported,
 - no large transaction is left staged or partly folded,
 - and all nodes hold the same data.
@@ -54,6 +55,7 @@ from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluste
 from mynode.verification.simulation.nemesis import Nemesis
 from mynode.verification.simulation.recording import Recorder
 from mynode.verification.simulation.registers import Registers, describe
+from mynode.verification.workloads.changes import Reshuffles
 from mynode.verification.workloads.clients import Clients, choose_workloads
 from mynode.verification.workloads.pauses import Pauses
 
@@ -262,9 +264,10 @@ class _Simulation:
         options = ClientOptions(spread="round_robin", timeout=OPERATION_TIMEOUT_S)
         async with open_client(cluster.transports(), options, random=Random(self._random.random())) as client:
             focus, random = self._focus, Random(self._random.random())
-            clients = self._clients = Clients(
-                client, cluster.connect_postgres, random, choose_workloads(focus.workloads), is_calm=focus.is_calm
-            )
+            kinds = choose_workloads(focus.workloads)
+            if self._seed % 2 and not focus.workloads:  # Without a replication slot, commits take other ways.
+                kinds = [kind for kind in kinds if kind is not Reshuffles]
+            clients = self._clients = Clients(client, cluster.connect_postgres, random, kinds, is_calm=focus.is_calm)
             clients.use(self._pauses)
             await clients.create()
             await self._registers.create(client)

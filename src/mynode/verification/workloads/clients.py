@@ -20,12 +20,13 @@ from mynode.client.client import Client
 from mynode.verification.checkers.history import Anomaly, Level, Operation, Outcome, Value
 from mynode.verification.checkers.locks import LONGEST_CALM_WAIT_S, check_calm
 from mynode.verification.workloads.basic import WORKLOADS, Bursts, SchemaChanges, Tickets, Workload
+from mynode.verification.workloads.changes import Consumer, Reshuffles
 from mynode.verification.workloads.databases import Database, NotDone, OwnDatabase, Surprise, Unknown
 from mynode.verification.workloads.locks import LOCK_WORKLOADS, Notifications
 from mynode.verification.workloads.pauses import Pauses
 from mynode.verification.workloads.postgres import Connect, PostgresDatabase
 
-BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS)}
+BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS, Reshuffles)}
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
 _CALM_TIMEOUT_S: Final = 2.2 * LONGEST_CALM_WAIT_S
 """A client's `statement_timeout` is half of this."""
@@ -90,6 +91,8 @@ class Clients:
             self._workloads[SchemaChanges] = SchemaChanges(self._workloads.values())
         self.histories: Mapping[Workload, list[Operation]] = {each: [] for each in self._workloads.values()}
         self.surprises: list[Anomaly] = []
+        self._consumer = Consumer(connect, Random(random.random())) if Reshuffles in workloads else None
+        self._consuming = trio.CancelScope()
 
     def now(self) -> int:
         """Nanoseconds since the start."""
@@ -136,10 +139,14 @@ class Clients:
                 ):
                     for _ in range(tasks if kind in self._workloads else 0):
                         nursery.start_soon(work, self._workloads[kind], Random(self._random.random()))
+                if self._consumer is not None:
+                    with self._consuming:
+                        await self._consumer.follow()
 
     def stop(self) -> None:
         """End `work`. In a calm run the operations under way finish first, so that an endless wait is noticed."""
         self._is_stopped = True
+        self._consuming.cancel()
         if not self._is_calm:
             self._working.cancel()
 
@@ -219,6 +226,8 @@ class Clients:
                             self.surprises.append(Anomaly("stuck", (operation,), (why,)))
                             return
                         await trio.sleep(_ROUND_S)
+        if self._consumer is not None:
+            self.surprises += await self._consumer.finish()
 
     async def _run(
         self, process: int, workload: Workload, database: Database, function: str, asked: Value

@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import re
 import struct
-from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
-from contextlib import aclosing, asynccontextmanager, suppress
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
+from contextlib import aclosing, asynccontextmanager, contextmanager, suppress
 from random import Random
 from typing import Final, TypeAlias
 
@@ -86,17 +86,19 @@ class PostgresDatabase(Database):
     async def _prepare(self) -> None:
         """Connect, or roll back a transaction that has failed."""
         if self._stream is None:
-            settings = {
-                "user": "mynode",
-                "default_transaction_isolation": self.level.value,
-                "statement_timeout": self._random.choice((0, round(500 * self._timeout_s))),
-                "lock_timeout": self._random.choice((0, 0, 0, 30)),
-                "deadlock_timeout": self._random.choice((10, 200)),
-            }
-            pairs = b"".join(_texts(name, str(value)) for name, value in settings.items())
+            pairs = b"".join(_texts(name, str(value)) for name, value in self._settings().items())
             await self._exchange(_message(b"", _VERSION + pairs + b"\0"), commits=False)
         elif not self._is_idle:
             await self._run([("ROLLBACK", ())], commits=False)
+
+    def _settings(self) -> dict[str, object]:
+        return {
+            "user": "mynode",
+            "default_transaction_isolation": self.level.value,
+            "statement_timeout": self._random.choice((0, round(500 * self._timeout_s))),
+            "lock_timeout": self._random.choice((0, 0, 0, 30)),
+            "deadlock_timeout": self._random.choice((10, 200)),
+        }
 
     async def _run(self, calls: Sequence[Call], *, commits: bool) -> list[Rows]:
         if self._random.random() < 0.5:
@@ -125,8 +127,7 @@ class PostgresDatabase(Database):
         rows: list[list[str | None]] = []
         error: dict[str, str] = {}
         while True:
-            kind, length = _HEADER.unpack(await self._read(stream, _HEADER.size))
-            body = await self._read(stream, length - 4)
+            kind, body = await self._read_message(stream)
             match kind:
                 case b"D":
                     rows.append(_row(body))
@@ -136,10 +137,16 @@ class PostgresDatabase(Database):
                 case b"A":
                     self.notifications.append(body[4:].decode().split("\0")[1])
                 case b"E":
-                    error = {field[0]: field[1:] for field in body.decode().split("\0") if field}
+                    error = _error_fields(body)
+                case b"W":
+                    return results, error
                 case b"Z":
                     self._is_idle = body == b"I"
                     return results, error
+
+    async def _read_message(self, stream: trio.abc.Stream) -> tuple[bytes, bytes]:
+        kind, length = _HEADER.unpack(await self._read(stream, _HEADER.size))
+        return kind, await self._read(stream, length - 4)
 
     async def _read(self, stream: trio.abc.Stream, length: int) -> bytes:
         while len(self._received) < length:
@@ -149,6 +156,47 @@ class PostgresDatabase(Database):
         taken = bytes(self._received[:length])
         del self._received[:length]
         return taken
+
+
+class ReplicationConnection(PostgresDatabase):
+    """A connection with `replication=database`. Its methods raise `NotDone`."""
+
+    def _settings(self) -> dict[str, object]:
+        return {"user": "mynode", "replication": "database", "wal_sender_timeout": round(1000 * self._timeout_s)}
+
+    async def query(self, sql: str) -> Rows:
+        """Run a command or a statement, perhaps within a transaction. After START_REPLICATION, messages follow."""
+        if self._stream is None:
+            await self._prepare()
+        return next(iter(await self._exchange(_message(b"Q", _texts(sql)), commits=False)), ())
+
+    async def next_message(self) -> tuple[int, bytes | None]:
+        """A message of the output plugin after its position; or that of a keepalive, and None."""
+        with self._open_stream() as stream:
+            while (found := await self._read_message(stream))[0] != b"d":
+                if found[0] == b"E":
+                    error = _error_fields(found[1])
+                    raise not_done(error["C"], error["M"])
+        body = found[1]
+        return int.from_bytes(body[1:9]), body[25:] if body[:1] == b"w" else None
+
+    async def confirm(self, position: int) -> None:
+        """Say that all transactions up to this position are applied."""
+        with self._open_stream() as stream:
+            await stream.send_all(_message(b"d", b"r" + 3 * position.to_bytes(8) + bytes(9)))
+
+    @contextmanager
+    def _open_stream(self) -> Iterator[trio.abc.Stream]:
+        assert self._stream is not None
+        try:
+            with trio.fail_after(self._timeout_s):
+                yield self._stream
+        except (OSError, trio.BrokenResourceError, trio.TooSlowError) as lost:
+            raise NotDone(repr(lost)) from lost
+
+
+def _error_fields(body: bytes) -> dict[str, str]:
+    return {field[0]: field[1:] for field in body.decode().split("\0") if field}
 
 
 def _message(kind: bytes, body: bytes) -> bytes:

@@ -1,0 +1,64 @@
+"""A consumer can apply the changes of random transactions row by row, under unique indexes and foreign keys."""
+
+from contextlib import suppress
+from random import Random
+
+import pytest
+
+from mynode.base.sql_errors import SqlError
+from mynode.mvcc import statement_log
+from mynode.relation import pgoutput
+from mynode.verification.checkers.copies import Copy
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.verification.workloads.changes import REFERENCES, UNIQUE, Reshuffles
+from tests.support.examples import IS_SOAK
+
+TABLES = {"shelf": ("id", "label", "above"), "item": ("id", "code", "n", "shelf")}
+CHANGES = (
+    "SELECT data FROM pg_logical_slot_get_binary_changes"
+    "('s', NULL, NULL, 'proto_version', '1', 'publication_names', 'everything')"
+)
+
+
+async def snapshot_of(client):
+    return {
+        name: (columns, await client.execute(f"SELECT {', '.join(f'{each}::text' for each in columns)} FROM {name}"))
+        for name, columns in TABLES.items()
+    }
+
+
+async def transaction(client, random):
+    await client.execute("BEGIN")
+    if random.random() < 0.1:
+        await client.execute("SELECT pg_current_xact_id()")
+    for _ in range(random.randint(1, 6)):
+        await client.execute("SAVEPOINT s")
+        with suppress(SqlError):
+            await client.execute(Reshuffles.statement(random))
+            if random.random() < 0.9:
+                continue
+        await client.execute("ROLLBACK TO s")
+    await client.execute("COMMIT")
+
+
+@pytest.mark.parametrize("seed", range(10 if IS_SOAK else 1))
+@pytest.mark.parametrize("size", ["small", "large"])
+async def test_the_copy_holds_its_constraints_and_ends_equal(seed, size, nursery, autojump_clock, monkeypatch):
+    """The net effect of a large transaction need not have an order that suits all foreign keys."""
+    random, is_large = Random(seed), size == "large"
+    node = await InProcessCluster(1, seed=seed, nursery=nursery, work_bytes=200 if is_large else 2**22).start(1)
+    if is_large:
+        monkeypatch.setattr(statement_log, "LOGGED_BYTES", 0)
+        monkeypatch.setattr("mynode.actors.plumbing.slot_client.SPILLED_WRITES_BYTES", 100)
+    client = SqlClient(node)
+    for sql in (*Reshuffles.tables, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')"):
+        await client.execute(sql)
+    copy = Copy(await snapshot_of(client), 0, UNIQUE, () if is_large else REFERENCES)
+    for _ in range(20 if IS_SOAK else 4):
+        for _ in range(5):
+            await transaction(client, random)
+        copy.reconnect()
+        for (data,) in await client.execute(CHANGES):
+            copy.take(pgoutput.decode(data))
+        copy.compare(await snapshot_of(client))
+    assert copy.applied.keys() >= {"Insert", "Update", "Delete"}
