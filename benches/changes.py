@@ -78,6 +78,11 @@ async def crowd(node: Node, work: Work) -> None:
             nursery.start_soon(run, Random(seed))
 
 
+def say(what: str, figures: list[float]) -> None:
+    """Print a line."""
+    sys.stdout.write("{}: {:.1f} µs without a slot, {:.1f} µs with one, {:.1f} µs to decode\n".format(what, *figures))
+
+
 async def main(rows: int) -> None:
     """Print the figures."""
     async with trio.open_nursery() as nursery:
@@ -93,16 +98,14 @@ async def main(rows: int) -> None:
                 rounds.append((without, await timed(crowd(node, work)), await timed(client.execute(DECODE))))
                 await client.execute(DROP)
             figures = [min(each) / (CLIENTS * TRANSACTIONS) for each in zip(*rounds, strict=True)]
-            print(
-                "{}: {:.0f} µs without a slot, {:.0f} µs with one, {:.0f} µs to decode".format(work.__name__, *figures)
-            )
+            say(f"{work.__name__}, for each transaction", figures)
         plain = [await timed(client.execute(sql.format(rows), timeout_s=600)) for sql in LARGE]
         await client.execute("TRUNCATE large")
         await client.execute(CREATE)
         for sql, without in zip(LARGE, plain, strict=True):
             costs = [await timed(client.execute(each, timeout_s=600)) for each in (sql.format(rows), DECODE)]
             figures = [cost / rows for cost in (without, *costs)]
-            print("{}: for each row {:.1f} µs without, {:.1f} µs with, {:.1f} µs to decode".format(sql[:30], *figures))
+            say(f"{sql[:28]}, for each row", figures)
         nursery.cancel_scope.cancel()
 
 

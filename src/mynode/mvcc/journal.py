@@ -63,6 +63,7 @@ from mynode.storage.tree import Tree, TreeEditor
 POSITIONS_PER_WRITE: Final = 4
 POSITIONS_PER_TRANSACTION: Final = 64
 _JOURNAL_END: Final = keyspace.after_prefix(keyspace.JOURNAL)
+_NEAR_PARTS: Final = 3
 _FIRST: Final = bytes(4)
 
 
@@ -243,7 +244,7 @@ class Commit:
         start, end, time_ms: see `Stored`.
     """
 
-    __slots__ = ("_last", "_parts", "_reader", "_staged", "end", "start", "time_ms", "version")
+    __slots__ = ("_last", "_near", "_parts", "_reader", "_staged", "end", "start", "time_ms", "version")
 
     def __init__(self, reader: ChangeReader, version: Version, stored: Stored) -> None:
         self._reader = reader
@@ -251,11 +252,8 @@ class Commit:
         self.start, self.end, self.time_ms, self._parts = stored.start, stored.end, stored.time_ms, stored.parts
         self._staged = Overlay(version, stored.staging, ()) if stored.staging else None
         self._last = decode_chunk(stored.writes)
-
-    @property
-    def is_small(self) -> bool:
-        """Whether all its writes were in its own entry."""
-        return self._staged is None and not self._parts
+        self._near: dict[bytes, WriteChunk | None] = {}
+        """The staged part in which `find` has last looked, for a few tables."""
 
     def chunks(self, low: bytes = b"", high: bytes = keyspace.STATEMENTS) -> Iterator[WriteChunk]:
         """Its writes with low <= key < high, in key order. A chunk is not empty, and at most an entry or a row."""
@@ -271,7 +269,10 @@ class Commit:
         """Its write of this key, in a tuple; None if it has none."""
         chunk: WriteChunk | None = self._last
         if self._staged is not None and keyspace.is_of_table(key):
-            chunk = next(self._staged_parts(self._staged, key), None)
+            chunk = self._near.get(table := key[: keyspace.TABLE_BYTES])
+            if chunk is None or not chunk[0][0] <= key <= chunk[0][-1]:
+                chunk = next(self._staged_parts(self._staged, key), None)
+                self._near = {**dict(list(self._near.items())[-_NEAR_PARTS:]), table: chunk}
         elif self._parts:
             chunk = next(self.chunks(key, key + b"\0"), None)
         if chunk is None or (at := bisect_left(chunk[0], key)) == len(chunk[0]) or chunk[0][at] != key:
@@ -279,7 +280,7 @@ class Commit:
         return (chunk[1][at],)
 
     def replaced(self, key: bytes) -> bytes | None:
-        """The value that a key which it writes had before. Only a logical slot keeps that."""
+        """The value that it has replaced at this key; None if there was none. Only a logical slot keeps that."""
         tree = self._reader.view(self.version - 1, with_history=True).tree
         return (tree.get(history_key(self.version, key)) or (0, None))[1]
 

@@ -62,7 +62,7 @@ class Writes(Protocol):
         """The write of a key, in a tuple; None if there is none."""
 
     def replaced(self, key: bytes) -> bytes | None:
-        """The value that a written key had before."""
+        """The value that a key had before; None if it had none, or is not written."""
 
 
 class _Link(NamedTuple):
@@ -216,8 +216,7 @@ class _Order:
                     yield key, origin
 
     def _is_old_row(self, key: bytes) -> bool:
-        is_written = key[:TABLE_BYTES] in self._tables and self._writes.find(key) is not None
-        return is_written and self._writes.replaced(key) is not None
+        return key[:TABLE_BYTES] in self._tables and self._writes.replaced(key) is not None
 
     def _note_moves(self) -> None:
         """A row that moves to another partition is deleted and inserted, as in PostgreSQL."""
@@ -226,7 +225,8 @@ class _Order:
             if origin[:TABLE_BYTES] == key[:TABLE_BYTES] and self._is_old_row(origin):
                 self._moved.put(origin, key)
         for key, origin in self._arrivals() if self._has_notes else ():
-            for left in filter(self._is_old_row, (key, origin)):
+            is_elsewhere = origin[:TABLE_BYTES] != key[:TABLE_BYTES]
+            for left in filter(self._is_old_row, (key, origin) if is_elsewhere else (key,)):
                 self._wait(key + _ARRIVES, self._leaver(left), _MUST)
 
     def _note_unique_values(self) -> None:
@@ -234,14 +234,15 @@ class _Order:
         for rows in self._tables.values():
             for entries in rows.indexes:
                 for entry, taker in self._written(entries.prefix) if entries.index.is_unique else ():
-                    if taker is not None and (giver := self._writes.replaced(entry)) and self._is_old_row(giver):
+                    giver = taker and self._writes.replaced(entry)
+                    if taker and giver and self._moved.find(giver) != (taker,) and self._is_old_row(giver):
                         self._wait(taker + _ARRIVES, self._leaver(giver), _MUST)
 
     def _note_old_parents(self, links: Sequence[_Link]) -> None:
         parents, deleted = self._new_map(), set[bytes]()
         for link in links:
             for key, new in self._written(link.parent.low):
-                if (new is None or self._has_notes) and (old := self._change(key + _LEAVES).old):
+                if (new is None or self._moved) and (old := self._change(key + _LEAVES).old):
                     deleted.add(link.name)
                     if values := _values(link, link.parent.decode(old), link.parent_columns):
                         parents.put(values, key + _LEAVES)

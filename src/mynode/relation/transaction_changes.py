@@ -9,14 +9,15 @@ TRUNCATE and rewrites write no rows under the table's id, but give it a new one:
 |---------------------------------|--------------------------------------------------------------------------------|
 | truncated                       | a `Truncation` before all other changes, and the rows under the new id         |
 | rewritten, and nothing else     | nothing, as from PostgreSQL: the consumer alters its own table                 |
-| neither                         | the differences by primary key; without a common key, as if it were truncated  |
+| neither                         | `rewrites.Differences`; without a common primary key, as if it were truncated  |
 
 Invariant: a transaction and each of its changes have the same positions whenever they are read with the same tables.
 """
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
+from functools import partial
 from typing import Final, NamedTuple
 
 from mynode.base.ids import Version
@@ -36,7 +37,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.database_names import database_ids
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import is_temporary
-from mynode.relation.publications import identity_key
+from mynode.relation.rewrites import Differences, has_same_key
 from mynode.relation.row_changes import RowChange, Writes, ordered_changes
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table
@@ -140,7 +141,7 @@ class TransactionReader:
                 size = POSITIONS_PER_TRANSACTION + POSITIONS_PER_WRITE * sum(map(len, each))
                 end = commit.end if each is logged[-1] else start + size
                 is_replicated = any(key[:1] == keyspace.SUBSCRIBED for writes in each for key in writes)
-                changes = self._of_statements(statements.take(each), {})
+                changes = self._of_statements(statements.take(each), ())
                 yield ChangedTransaction(start, end, number, commit.time_ms, is_replicated, changes)
                 start = end
             return
@@ -151,21 +152,25 @@ class TransactionReader:
     def _of_commit(
         self, commit: Commit, log: Logged, logged: Sequence[Sequence[Statement]], renewed: Mapping[bytes, Table]
     ) -> Iterator[RowChange | Truncation]:
-        emptied, compared, skipped = list[bytes](), list[bytes](), dict[bytes, Table]()
+        emptied, compared, skipped = list[bytes](), dict[bytes, Table](), set[bytes]()
         for prefix, old in renewed.items():
-            if prefix in log.truncated or not (prefix in log.rewritten or _has_same_key(old, self._tables[prefix])):
+            if prefix in log.truncated or not (prefix in log.rewritten or has_same_key(old, self._tables[prefix])):
                 emptied.append(prefix)
+            elif prefix in log.rewritten:
+                skipped.add(prefix)
             else:
-                skipped[prefix] = old
-                compared += [] if prefix in log.rewritten else [prefix]
+                compared[prefix] = old
         if emptied:
             options = min(log.truncated.get(prefix, 0) for prefix in emptied)
             yield Truncation([self._tables[prefix] for prefix in emptied], options)
-        for prefix in compared:
-            yield from self._differences(commit, renewed[prefix], rows_in(self.catalog, self._tables[prefix]))
-        yield from self._of_statements(_Statements(commit).take(logged[0]) if logged else [commit], skipped)
+        if not compared:
+            yield from self._of_statements(_Statements(commit).take(logged[0]) if logged else [commit], skipped)
+            return
+        pairs = [(old, self._tables[prefix]) for prefix, old in compared.items()]
+        differences = Differences(commit, pairs, partial(self._view, commit.version - 1, commit.version - 1))
+        yield from filter(differences.is_change, self._of_statements([differences], skipped))
 
-    def _of_statements(self, statements: Iterable[Writes], skipped: Mapping[bytes, Table]) -> Iterator[RowChange]:
+    def _of_statements(self, statements: Iterable[Writes], skipped: Container[bytes]) -> Iterator[RowChange]:
         for writes in statements:
             pause_if_due()
             if type(writes) is _Statement and (key := writes.only_row) is not None:
@@ -177,54 +182,6 @@ class TransactionReader:
             tables = [rows for prefix in _tables_in(writes) if prefix not in skipped and (rows := self._rows(prefix))]
             if tables:
                 yield from ordered_changes(writes, tables, self.catalog, self._new_map)
-
-    def _differences(self, commit: Commit, old: Table, rows: TableRows) -> Iterator[RowChange]:
-        """First the rows that are gone, or whose unique values change. Then those that are new or have changed."""
-        low, version = row_prefix(old.id), commit.version - 1
-        unique = sorted({ordinal for each in rows.indexes if each.index.is_unique for ordinal in each.inputs})
-        old_rows = TableRows(old)
-        slots = {column.slot: ordinal for ordinal, column in enumerate(old.columns)}
-
-        def differs(before: bytes, after: bytes, ordinals: Iterable[int]) -> bool:
-            was, now, columns = old_rows.decode(before), rows.decode(after), rows.table.columns
-            return any(
-                columns[at].slot not in slots or repr(was[slots[columns[at].slot]]) != repr(now[at]) for at in ordinals
-            )
-
-        start = low
-        while leaf := next((each for each in self._old_rows(version, start, after_prefix(low)) if each[0]), None):
-            for key, before in zip(*leaf, strict=True):
-                pause_if_due()
-                after = (commit.find(rows.low + key[TABLE_BYTES:]) or (None,))[0]
-                if after is None or (unique and differs(before, after, unique)):
-                    yield RowChange(rows, before, None)
-            start = leaf[0][-1] + b"\0"
-        for keys, values in commit.chunks(rows.low, rows.high):
-            view = self._view(version, version, low, after_prefix(low))
-            befores = [
-                view.get(low + key[TABLE_BYTES:]) if value else None for key, value in zip(keys, values, strict=True)
-            ]
-            del view
-            for was, after in zip(befores, values, strict=True):
-                pause_if_due()
-                if after is not None and (was is None or (unique and differs(was, after, unique))):
-                    yield RowChange(rows, None, after)
-                elif after is not None and was is not None and differs(was, after, range(len(rows.table.columns))):
-                    yield RowChange(rows, after, after)  # Its key is the same, and nothing else of the old row is sent.
-
-    def _old_rows(self, version: Version, low: bytes, high: bytes) -> Iterator[tuple[list[bytes], list[bytes]]]:
-        return self._view(version, version, low, high).scan_leaves(low, high)
-
-
-def _has_same_key(old: Table, new: Table) -> bool:
-    """Whether a consumer finds the rows of both by the same primary key."""
-
-    def key_of(table: Table) -> list[object]:
-        if (key := table.primary_key) is None or identity_key(table) is not key:
-            return []
-        return [(table.columns[ordinal].slot, table.columns[ordinal].type.category) for ordinal in key.columns]
-
-    return bool(key_of(old)) and key_of(old) == key_of(new)
 
 
 def _tables_in(writes: Writes) -> Iterator[bytes]:
@@ -260,7 +217,9 @@ class _Statement:
         return (self.written[key],) if key in self.written else None
 
     def replaced(self, key: bytes) -> bytes | None:
-        return self._earlier[key] if key in self._earlier else self._commit.replaced(key)
+        if key in self._earlier or key not in self.written:
+            return self._earlier.get(key)
+        return self._commit.replaced(key)
 
 
 class _Statements:
