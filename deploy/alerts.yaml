@@ -31,6 +31,10 @@ groups:
         expr: mynode_writes_refused == 1
         labels: {severity: critical}
         annotations: {summary: "The disks are full: writes that need space get 53100. Enlarge the disks, or delete data"}
+      - alert: MyNodeBackupBehind
+        expr: min(mynode_backup_age_seconds) > 300
+        labels: {severity: critical}
+        annotations: {summary: "The continuous backup is {{ $value }} s behind; `mynode status` says why"}
       - alert: MyNodeSlotBehind
         expr: max(mynode_slot_limit_ratio) > 0.5
         labels: {severity: warning}

@@ -15,6 +15,9 @@
 | `insecure` | `MYNODE_INSECURE` | accept unencrypted connections from other machines | false |
 | `authentication` | `MYNODE_AUTHENTICATION` | `auto`, `required` or `trust`; see docs/operations.md | `auto` |
 | `data_dir` | `MYNODE_DATA_DIR` | data directory; in the file, relative to the file's directory | required |
+| `backup_url` | `MYNODE_BACKUP_URL` | `s3://bucket/prefix` or `file:///path`; see docs/backups.md | |
+| `backup_retention` | `MYNODE_BACKUP_RETENTION` | how far it goes back, in `s`, `min`, `h` or `d` | `7d` |
+| `backup_key_file` | `MYNODE_BACKUP_KEY_FILE` | the secret that encrypts it | |
 | `tick_ms` | `MYNODE_TICK_MS` | Raft's unit of time, in ms | 50 |
 | `heartbeat_ticks` | `MYNODE_HEARTBEAT_TICKS` | ticks between a leader's heartbeats | 2 |
 | `election_ticks` | `MYNODE_ELECTION_TICKS` | ticks without a leader before an election | 20 |
@@ -105,7 +108,18 @@ def _memory(value: object = "75%") -> int:
     return size
 
 
-_PATHS: Final = ("data_dir", "cluster_token_file", "ca_file", "cert_file", "key_file")
+_SECONDS: Final = {"s": 1, "second": 1, "min": 60, "minute": 60, "h": 3_600, "hour": 3_600, "d": 86_400, "day": 86_400}
+
+
+def _duration(value: object = "7d") -> int:
+    """Read `48h` or `7 days`, as seconds."""
+    found = re.fullmatch(rf"([0-9]{{1,9}}) *({'|'.join(_SECONDS)})(?:(?<=[a-z]{3})s)?", str(value).strip().lower())
+    if found is None or not int(found[1]):
+        raise ValueError(f'"{value}" is not a duration such as 7d, 48h or 30min')
+    return int(found[1]) * _SECONDS[found[2]]
+
+
+_PATHS: Final = ("data_dir", "cluster_token_file", "ca_file", "cert_file", "key_file", "backup_key_file")
 _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     **dict.fromkeys(_PATHS, lambda value: value if isinstance(value, Path) else Path(msgspec.convert(value, str))),
     "listen": _address,
@@ -113,6 +127,7 @@ _READERS: Final[Mapping[str, Callable[[object], object]]] = {
     "members": _members,
     "join": lambda value: tuple(map(_address, _list(value))),
     "max_memory": _memory,
+    "backup_retention": _duration,
 }
 """The keys with a syntax of their own. msgspec checks the others by their types."""
 _TRUTH: Final = {"yes": True, "y": True, "on": True, "t": True, "no": False, "n": False, "off": False, "f": False}
@@ -134,6 +149,9 @@ class NodeConfig(msgspec.Struct, frozen=True, kw_only=True):
     insecure: bool = False
     authentication: Literal["auto", "required", "trust"] = "auto"
     data_dir: Path
+    backup_url: str | None = None
+    backup_retention: int = msgspec.field(default_factory=_duration)
+    backup_key_file: Path | None = None
     tick_ms: Annotated[int, Meta(ge=1, le=10_000)] = limits.TICK_MS
     heartbeat_ticks: Annotated[int, Meta(ge=1, le=1_000)] = limits.HEARTBEAT_TICKS
     election_ticks: Annotated[int, Meta(ge=3, le=10_000)] = limits.ELECTION_TICKS

@@ -97,8 +97,13 @@ async def test_a_large_transaction_keeps_its_id_and_its_notes_go_with_the_rows(n
 
 def test_ids_continue_after_restores():
     note = INDEXES + bytes(4) + b"\xff" * 4
-    once = dict(inherited([(ROWS, (7, b"row")), (note, (7, b"stale"))], 50, 10**15))
-    twice = dict(inherited(sorted((key, (1, value)) for key, value in once.items()), 10**15 + 9, 2 * 10**15))
+
+    def restored(records, old, version):
+        chunks = inherited([zip(*sorted(records.items()), strict=True)], old, version)
+        return {key: value for chunk in chunks for key, value in zip(*chunk, strict=True)}
+
+    once = restored({ROWS: b"row", note: b"stale"}, 50, 10**15)
+    twice = restored(once, 10**15 + 9, 2 * 10**15)
     assert note not in once
     assert id_of(10**15, once[ID_OFFSET]) == id_of(50, None) + 1
     assert id_of(2 * 10**15, twice[ID_OFFSET]) == id_of(10**15 + 9, once[ID_OFFSET]) + 1

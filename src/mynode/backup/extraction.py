@@ -31,6 +31,25 @@ class KnownRanges(Frozen):
     end: bytes | None
 
 
+class LiveRanges:
+    """The keys of a tree that are not garbage at a watermark."""
+
+    def __init__(self, tree: Tree, watermark: Version) -> None:
+        self._dead = _merged(dead_ranges(tree, watermark))
+
+    def within(self, low: bytes, high: bytes | None) -> Iterator[tuple[bytes, bytes | None]]:
+        """The parts of this range that are not garbage."""
+        for at in range(bisect_right(self._dead, low, key=itemgetter(1)), len(self._dead)):
+            dead_low, dead_high = self._dead[at]
+            if high is not None and dead_low >= high:
+                break
+            if low < dead_low:
+                yield low, dead_low
+            low = dead_high
+        if high is None or low < high:
+            yield low, high
+
+
 class Extraction:
     """Builds the blocks after the title. Its iterators yield an encoded block, or None when other tasks should have a
     turn.
@@ -46,7 +65,7 @@ class Extraction:
     def __init__(self, tree: Tree, since: Version = 0) -> None:
         self._tree = tree
         self._since = since
-        self._dead = _merged(dead_ranges(tree, retention_of(tree).floor))
+        self._live = LiveRanges(tree, retention_of(tree).floor).within
         self._count = 0
         self._number = 0
         self._low: bytes | None = None
@@ -76,18 +95,6 @@ class Extraction:
         added = self._tree.first_key(max(low, history_key(self._since + 1)))
         is_added = added is not None and added < HISTORY_END and (high is None or added < high)
         return is_added or self._tree.newest_exceeds(low, high, self._since)
-
-    def _live(self, low: bytes, high: bytes | None) -> Iterator[tuple[bytes, bytes | None]]:
-        """The parts of this range that are not garbage."""
-        for at in range(bisect_right(self._dead, low, key=itemgetter(1)), len(self._dead)):
-            dead_low, dead_high = self._dead[at]
-            if high is not None and dead_low >= high:
-                break
-            if low < dead_low:
-                yield low, dead_low
-            low = dead_high
-        if high is None or low < high:
-            yield low, high
 
     def changed(self, low: bytes, high: bytes | None) -> Iterator[bytes | None]:
         """Copy the records with low <= key < high. Neighbouring ranges are joined and divided again."""

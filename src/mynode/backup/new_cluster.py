@@ -25,10 +25,11 @@ from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DataDirectoryError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MIB
+from mynode.mvcc.chunks import Chunk
 from mynode.raft.effects import HardState, Persist
 from mynode.storage.data_directory import UNFINISHED, DataDirectory
 from mynode.storage.incoming_snapshot import INSTALL_NAME, finish_install
-from mynode.storage.nodes import Record
+from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME, META_PAGES, PAGE_BYTES
 from mynode.storage.pages.page_file import PageFile
@@ -73,9 +74,7 @@ def new_directory(directory: Path) -> Iterator[Path]:
             raise
 
 
-def make_nodes(
-    draft: Path, cluster_id: str, nodes: int, state: Iterable[tuple[bytes, bytes]], version: Version
-) -> None:
+def make_nodes(draft: Path, cluster_id: str, nodes: int, state: Iterable[Chunk[bytes]], version: Version) -> None:
     """Create the data directories of nodes 1 to `nodes` in `draft`. All begin with `state`, as of `version`.
 
     Raises:
@@ -103,10 +102,10 @@ def _begin_log(path: Path, node_id: NodeId, cluster_id: str) -> None:
         finish_install(directory.disk, raft_log)
 
 
-def write_tree(disk: Disk, state: Iterable[tuple[bytes, bytes]], version: Version) -> None:
+def write_tree(disk: Disk, state: Iterable[Chunk[bytes]], version: Version) -> None:
     """Write a page file with these records, all of this version. Raises `DiskError`."""
     with closing(PageEngine.open(disk, cache_bytes=_CACHE_BYTES)) as engine:
-        _fill(engine, ((key, (version, value)) for key, value in state))
+        _fill(engine, ((keys, [(version, value) for value in values]) for keys, values in state))
         engine.adopt(engine.tree, version, _TERM)
         engine.checkpoint()
     with closing(disk.open(FILE_NAME)) as file:
@@ -123,15 +122,20 @@ def scratch_tree(directory: Path, records: Iterable[tuple[bytes, Record]]) -> It
         TemporaryDirectory(dir=directory) as scratch,
         closing(PageEngine.open(RealDisk(Path(scratch)), cache_bytes=_CACHE_BYTES)) as engine,
     ):
-        _fill(engine, records)
+        _fill(engine, (([key], [record]) for key, record in records))
         yield engine.tree
 
 
-def _fill(engine: PageEngine, records: Iterable[tuple[bytes, Record]]) -> None:
+def _fill(engine: PageEngine, chunks: Iterable[Chunk[Record]]) -> None:
     editor, size = engine.tree.edit(), 0
-    for key, (version, value) in records:
-        editor.put(key, version, value)
-        size += len(key) + len(value or b"")
+    for keys, records in chunks:
+        lengths = [len(value or b"") for _, value in records]
+        if max(lengths, default=0) <= LONG_VALUE_BYTES:
+            editor.put_run(keys, records)
+        else:
+            for key, record in zip(keys, records, strict=True):
+                editor.put(key, *record)
+        size += sum(lengths) + sum(map(len, keys))
         if size > _STEP_BYTES:
             engine.adopt(editor.commit(), engine.applied_index + 1)
             engine.checkpoint()

@@ -135,6 +135,13 @@ class DiskError(MyNodeError):
     deterministic = False
 
 
+class StoreError(MyNodeError):
+    """The store of the continuous backup has failed, or has refused a request."""
+
+    sqlstate = "58000"
+    deterministic = False
+
+
 class DiskFullError(DiskError):
     """The disk is full. Writes wait or fail until there is space; reads continue."""
 

@@ -280,6 +280,15 @@ SLOT_INTERVAL_S: Final = 1
 """How often the leader checks the slots."""
 LOGGED_BYTES: Final = 2 * MIB
 """Logical replication shows a larger transaction by its net effect; see `mvcc.statement_log`."""
+BACKUP_INTERVAL_S: Final = 2
+"""While there are commits, the continuous backup gets them this often."""
+BACKUP_LATE_S: Final = 60
+"""A continuous backup that is further behind gives a warning."""
+BACKUP_FILE_BYTES: Final = 4 * MIB
+"""A file of a continuous backup ends with the block that exceeds this. It is in memory as a whole."""
+BACKUP_MERGED_BYTES: Final = 16 * MIB
+BACKUP_SMALLEST_BASE_BYTES: Final = 32 * MIB
+"""Fewer changes are replayed so quickly that a new base is not worth its requests."""
 COLLECT_STEP_LEAVES: Final = 64
 """The leaves that the first step of collection reads or drops. If the steps are quick, they grow up to 16 times."""
 

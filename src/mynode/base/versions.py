@@ -11,6 +11,7 @@
 |        |         | replicas in the configuration (`raft.membership`)                                            |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
 |        |         | replication slots and the journal (`mvcc.journal`)                                           |
+|        |         | the record of the continuous backup (`backup.continuous.standing`)                           |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
 |        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |

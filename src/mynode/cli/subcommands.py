@@ -20,6 +20,7 @@ from mynode.cli import servers
 lazy from mynode.bench.main import BenchOptions, run_bench
 lazy from mynode.cluster.admin.backup import back_up
 lazy from mynode.cluster.admin.certificates import create_ca, create_client, create_node
+lazy from mynode.cluster.admin.continuous import list_moments, verify
 lazy from mynode.cluster.admin.leader import transfer_leader as transfer
 lazy from mynode.cluster.admin.members import add_member, list_members, move_member, remove_member
 lazy from mynode.cluster.admin.recover import recover as recover_cluster
@@ -468,19 +469,46 @@ _NewDirectory: TypeAlias = Annotated[
 ]
 
 
+_BackupKey: TypeAlias = Annotated[
+    Path | None,
+    typer.Option(envvar="MYNODE_BACKUP_KEY_FILE", help="The key of an encrypted backup.", show_default=False),
+]
+_BackupUrl: TypeAlias = Annotated[str, typer.Argument(metavar="URL", help="The cluster's `backup_url`.")]
+
+backups_app = typer.Typer(no_args_is_help=True, help="List and verify a continuous backup.")
+app.add_typer(backups_app, name="backups")
+
+
+@backups_app.command("list")
+def backups_list(url: _BackupUrl, backup_key_file: _BackupKey = None) -> None:
+    """Show the times that a continuous backup can restore."""
+    raise typer.Exit(list_moments(url, backup_key_file))
+
+
+@backups_app.command("verify")
+def backups_verify(url: _BackupUrl, backup_key_file: _BackupKey = None) -> None:
+    """Restore a continuous backup into a temporary directory, and check its data and all its files."""
+    raise typer.Exit(verify(url, backup_key_file))
+
+
 @app.command()
 def restore(
     files: Annotated[
-        list[Path], typer.Argument(metavar="FULL [INCREMENT …]", help="A full backup, then its incremental backups.")
+        list[str],
+        typer.Argument(
+            metavar="URL | FULL [INCREMENT …]",
+            help="A continuous backup; or a full backup, then its incremental backups.",
+        ),
     ],
     data_dir: _NewDirectory,
     nodes: Annotated[int, typer.Option(help="Number of nodes of the new cluster.")] = 5,
     at: Annotated[
         str | None, typer.Option(help="Restore the data as of this time, such as '2030-01-31 12:00:00+00'.")
     ] = None,
+    backup_key_file: _BackupKey = None,
 ) -> None:
     """Create a new cluster from backups. Start it with `mynode cluster --data-dir DIR`."""
-    raise typer.Exit(restore_backups(files, data_dir, nodes, at))
+    raise typer.Exit(restore_backups(files, data_dir, nodes, at, backup_key_file))
 
 
 @app.command()

@@ -53,6 +53,12 @@ class NodeCollector(Collector):
             ("warnings", "Things that need an operator soon, as `mynode status` shows them.", len(status.warnings)),
         ):
             yield GaugeMetricFamily(f"mynode_{name}", text, value)
+        age = GaugeMetricFamily(
+            "mynode_backup_age_seconds", "Since the oldest commit that the continuous backup lacks."
+        )
+        if status.backup_age_ms is not None:
+            age.add_metric([], status.backup_age_ms / 1000)
+        yield age
 
     def _of_peers(self) -> Iterator[Metric]:
         status, measures = self._status, self._measures

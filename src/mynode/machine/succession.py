@@ -8,9 +8,9 @@ from typing import Final
 from mynode.base.ids import Version
 from mynode.machine.outcomes import HORIZON_KEY as OUTCOMES_HORIZON
 from mynode.mvcc import keyspace
+from mynode.mvcc.chunks import Chunk, WriteChunk
 from mynode.mvcc.history import HORIZON_KEY as HISTORY_HORIZON
 from mynode.mvcc.retention import RETENTION_KEY
-from mynode.storage.nodes import Record
 
 GENERATION: Final = 10**12
 """More entries than any cluster ever writes."""
@@ -26,29 +26,30 @@ def first_version(old: Version, now_us: int) -> Version:
     return now_us if now_us > old else old + GENERATION
 
 
-def inherited(records: Iterable[tuple[bytes, Record]], old: Version, version: Version) -> Iterator[tuple[bytes, bytes]]:
+def inherited(records: Iterable[WriteChunk], old: Version, version: Version) -> Iterator[Chunk[bytes]]:
     """The keys and values with which the new cluster begins, as of its first `version`.
 
     Args:
-        records: the old cluster's records, tombstones included, in key order.
+        records: the old cluster's records in key order, None for a tombstone.
         old: their version.
 
     The past is not inherited: there are no tombstones, no history and no outcomes of statements. Both horizons reflect
     this. If a client of the old cluster repeats a statement, it learns that the outcome is unknown. All rows
     count as written by one transaction, whose id follows those of the old cluster.
     """
-    begins_at = version.to_bytes(8, "big")
-    horizons = iter(((OUTCOMES_HORIZON, begins_at), (HISTORY_HORIZON, begins_at)))
-    offset = 0
-    for key, (_, value) in records:
-        if key == keyspace.ID_OFFSET:
-            offset = int.from_bytes(value or b"")
-            continue
-        if key >= keyspace.MACHINE:
-            yield from horizons
-            if key != RETENTION_KEY:
+    own = {keyspace.ID_OFFSET: bytes(8), RETENTION_KEY: b""}
+    for keys, values in records:
+        kept: Chunk[bytes] = [], []
+        for key, value in zip(keys, values, strict=True):
+            if value is None:
                 continue
-        if value is not None and not keyspace.is_note(key):
-            yield key, value
-    yield from horizons
-    yield keyspace.ID_OFFSET, (offset + version - old - 1).to_bytes(8)
+            if key in own:
+                own[key] = value
+            elif key < keyspace.BACKUP and not keyspace.is_note(key):
+                kept[0].append(key)
+                kept[1].append(value)
+        yield kept
+    own[keyspace.ID_OFFSET] = (int.from_bytes(own[keyspace.ID_OFFSET]) + version - old - 1).to_bytes(8)
+    own[OUTCOMES_HORIZON] = own[HISTORY_HORIZON] = version.to_bytes(8)
+    keys = sorted(key for key, value in own.items() if value)
+    yield keys, [own[key] for key in keys]

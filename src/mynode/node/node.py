@@ -21,11 +21,13 @@ from mynode.actors.auxiliary.locks import LocksActor
 from mynode.actors.auxiliary.sequences import SequencesActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.jobs.analyzer import Analyzer
+from mynode.actors.jobs.archiver import Archiver, BackupAge
 from mynode.actors.jobs.collector import Collector
 from mynode.actors.jobs.slot_watcher import SlotLimits, SlotWatcher
 from mynode.actors.jobs.subscriber import Subscriber, subscription_warnings
 from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
+from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.cleaner import Cleaner
 from mynode.actors.plumbing.cluster_client import ClusterClient
@@ -314,6 +316,7 @@ class Node:
         )
         self._slot_limits = SlotLimits(self.slots)
         self._cluster = ClusterServices(self._client, self.slots, pacer, self._new_cleaner)
+        self._backup_age = BackupAge(self.slots, self.clock.now_ms, is_wanted=self._surroundings.backup is not None)
         engine = self._engine
         self.front = Entrance(
             self.node_id,
@@ -516,6 +519,18 @@ class Node:
             ),
         )
 
+    def _make_archiver(self, target: BackupTarget) -> Archiver:
+        return Archiver(
+            target,
+            self._identity.cluster_id,
+            age=self._backup_age,
+            slots=self.slots,
+            access=self._access,
+            raft=self.raft,
+            now_ms=self.clock.now_ms,
+            random=self._surroundings.random,
+        )
+
     def _make_locks(self) -> LocksActor:
         return LocksActor(
             self.node_id,
@@ -631,6 +646,8 @@ class Node:
                 nursery.start_soon(actor.run)
             for job in self._make_jobs():
                 nursery.start_soon(job.run)
+            if (target := self._surroundings.backup) is not None:
+                nursery.start_soon(self._make_archiver(target).run)
             for shared in (self._links, self.space, self._witness, self.front):
                 nursery.start_soon(shared.run)
             nursery.start_soon(self._timekeeper.run, self._surroundings.sleep)
@@ -645,9 +662,11 @@ class Node:
     def warnings(self) -> tuple[str, ...]:
         """See `NodeStatus.warnings`."""
         certificates = self._surroundings.warnings(self._surroundings.now())
-        of_cluster = (*self._upgrade_warnings.value, *self._slot_limits.warnings()) if self.raft.leads else ()
-        failing = subscription_warnings(self.newest_view.value) if self.raft.leads else ()
-        return (*certificates, *self.releases.warnings(), *of_cluster, *failing, *self.space.warnings())
+        of_cluster: tuple[str, ...] = ()
+        if self.raft.leads:
+            of_jobs = (*self._upgrade_warnings.value, *self._slot_limits.warnings(), *self._backup_age.warnings())
+            of_cluster = (*of_jobs, *subscription_warnings(self.newest_view.value))
+        return (*certificates, *self.releases.warnings(), *of_cluster, *self.space.warnings())
 
     @property
     def node_id(self) -> NodeId:
@@ -847,6 +866,7 @@ class Node:
             tick_ms=self._timing.tick_ms,
             troubles=self.troubles,
             warnings=self.warnings,
+            backup_age_ms=self._backup_age.age_ms(),
         )
 
 

@@ -77,6 +77,7 @@ def status_report(
     tick_ms: int,
     troubles: tuple[str, ...],
     warnings: tuple[str, ...],
+    backup_age_ms: int | None,
 ) -> NodeStatus:
     """The node's own status. It includes only peers whose address is known."""
     peers = tuple(
@@ -113,4 +114,5 @@ def status_report(
         troubles=troubles,
         durable_index=raft.durable_index,
         warnings=warnings,
+        backup_age_ms=backup_age_ms,
     )

@@ -11,10 +11,13 @@ import structlog
 import trio
 from trio_util import wait_any
 
+from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
+from mynode.actors.plumbing.threads import only_in_thread
 from mynode.actors.shared.scheduler import watch_loop
+from mynode.backup.continuous.archive import open_archive
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
 from mynode.base.measures import Measures
 from mynode.base.memory_shares import MemoryShares
@@ -38,6 +41,7 @@ lazy from mynode.observability.spans import export_spans
 log = structlog.get_logger(__name__)
 
 _WARNING_INTERVAL_S: Final = 3600
+_BACKUP_THREADS: Final = 8
 
 
 async def run_until_cancelled(node: Node, *services: Callable[[], Awaitable[None]]) -> None:
@@ -121,6 +125,14 @@ def find_certificates(config: NodeConfig) -> Certificates | None:
     return certificates
 
 
+def _backup_target(config: NodeConfig) -> BackupTarget | None:
+    """Calls that hang in the store hold threads of their own, and none that the node needs."""
+    if not config.backup_url:
+        return None
+    run_blocking = partial(only_in_thread, limiter=trio.CapacityLimiter(_BACKUP_THREADS))
+    return BackupTarget(open_archive(config.backup_url, config.backup_key_file), config.backup_retention, run_blocking)
+
+
 def _timeouts(config: NodeConfig) -> Timeouts:
     return Timeouts(
         config.idle_in_transaction_timeout_s or inf,
@@ -158,6 +170,7 @@ async def run_node(
     identity = NodeIdentity(config.cluster_id, config.node_id)
     certificates = find_certificates(config)
     token = find_token(config)
+    backup = _backup_target(config)
     advertised = config.advertise or config.members.get(config.node_id, config.listen)
     cache_bytes = _divide_memory(config.max_memory)
     with (
@@ -189,6 +202,7 @@ async def run_node(
                     secret=files.incarnation.encode()
                     if token is None
                     else token.secret_for(f"tickets of {identity.cluster_id}".encode()),
+                    backup=backup,
                 ),
                 checkpoint_entries=config.checkpoint_entries,
                 timeouts=_timeouts(config),

@@ -12,6 +12,7 @@ from typing import Final
 
 import trio
 
+from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.actors.plumbing.ports import PeerTransport
 from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.base.frozen import Frozen
@@ -80,6 +81,8 @@ class Surroundings:
     run_blocking: RunBlocking = in_thread
     run_log_work: RunBlocking | None = None
     """Replaces `run_blocking` for the raft log."""
+    backup: BackupTarget | None = None
+    """Where the continuous backup goes."""
     measures: Measures = field(default_factory=Measures)
     secret: bytes = field(default_factory=lambda: os.urandom(32), repr=False)
     """Seals the tickets of roaming sessions. They can move only between nodes that have the same."""

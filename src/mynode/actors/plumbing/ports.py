@@ -213,6 +213,8 @@ class NodeStatus(Frozen):
     """The newest log entry that is safe on the node's disk."""
     warnings: tuple[str, ...] = ()
     """A sentence for each thing that needs an operator soon. Unlike `troubles`, these leave the node ready."""
+    backup_age_ms: int | None = None
+    """Since the oldest commit that the continuous backup cannot restore; 0 if it has all. None without one."""
 
     def fields(self) -> dict[str, object]:
         """The status as JSON fields."""

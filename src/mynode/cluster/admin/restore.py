@@ -4,22 +4,28 @@ from __future__ import annotations
 
 import secrets
 import sys
-from collections.abc import Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from datetime import UTC, datetime
 from pathlib import Path
 from time import time_ns
 
 from mynode.backup.chain import open_backups
+from mynode.backup.continuous.archive import Archive, open_archive
+from mynode.backup.continuous.replay import Moment, existing_manifest, find_moment, state_at
 from mynode.backup.format import Title
 from mynode.backup.new_cluster import make_nodes, new_directory, scratch_tree
+from mynode.base.disk.real import RealDisk
+from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigError
 from mynode.base.ids import Version
+from mynode.base.limits import STAGED_PART_BYTES, STAGED_PART_WRITES
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.base.sql_errors import SqlError
 from mynode.cluster.admin.progress import Progress
 from mynode.cluster.directory import local_members, write_cluster_file
 from mynode.machine.succession import first_version, inherited
 from mynode.mvcc import keyspace
+from mynode.mvcc.chunks import Chunk, WriteChunk, bytes_of, gathered
 from mynode.mvcc.history import HORIZON_KEY, historic_view, history_key, horizon, version_at
 from mynode.mvcc.retention import RETENTION_KEY, watermark
 from mynode.mvcc.view import ReadView
@@ -29,19 +35,41 @@ from mynode.storage.tree import Tree
 from mynode.values.datetime_texts import parse_timestamptz
 
 
-def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) -> int:
-    """Create data directories for a new cluster from a full backup and the incremental ones that continue it.
+def restore(sources: Sequence[str], directory: Path, nodes: int, at: str | None, key_file: Path | None) -> int:
+    """Create data directories for a new cluster.
 
     Args:
+        sources: the URL of a continuous backup; or a full backup, and the incremental ones that continue it.
         at: restore the state as of this time, written as for `AS OF SYSTEM TIME`.
 
     Raises:
         ConfigError: a file is missing or out of order, or the backups do not include the state at that time.
         CorruptionError: a file is damaged.
         DataDirectoryError: `directory` is not empty.
-        DiskError, OSError: the disk failed or is full.
+        DiskError, OSError, StoreError: the disk or the store failed, or the disk is full.
     """
     time_ms = None if at is None else _time_ms(at)
+    if len(sources) == 1 and "://" in sources[0]:
+        archive = open_archive(sources[0], key_file)
+        time_ms = restore_moment(archive, find_moment(existing_manifest(archive), time_ms), directory, nodes)
+    else:
+        time_ms = _restore_files(list(map(Path, sources)), directory, nodes, time_ms)
+    time = datetime.fromtimestamp(time_ms / 1000, UTC)
+    sys.stdout.write(f"{directory}: a new cluster with the data as of {time:%Y-%m-%d %H:%M:%S} UTC\n")
+    return EXIT_DONE
+
+
+def restore_moment(archive: Archive, moment: Moment, directory: Path, nodes: int, cluster_id: str = "") -> int:
+    """Like `restore`, for a continuous backup. Returns the time of the data."""
+
+    def records() -> Iterator[WriteChunk]:
+        yield from state_at(archive, moment, TemporaryFiles(RealDisk(directory / UNFINISHED)))
+
+    make_cluster(directory, nodes, records(), moment.manifest.live.version, cluster_id)
+    return moment.time_ms
+
+
+def _restore_files(paths: Sequence[Path], directory: Path, nodes: int, time_ms: int | None) -> int:
     with open_backups(paths) as backups:
         titles = [backup.title for backup in backups]
     used = paths if time_ms is None else paths[: _first_since(time_ms, titles)]
@@ -49,16 +77,20 @@ def restore(paths: Sequence[Path], directory: Path, nodes: int, at: str | None) 
     with open_backups(used) as backups:
         version = backups[-1].title.version
         records = backups[-1].records() if then is None else _records_at(used, then, directory / UNFINISHED)
-        make_cluster(directory, nodes, records, version)
-    time = datetime.fromtimestamp((time_ms or titles[-1].time_ms) / 1000, UTC)
-    sys.stdout.write(f"{directory}: a new cluster with the data as of {time:%Y-%m-%d %H:%M:%S} UTC\n")
-    return EXIT_DONE
+        make_cluster(directory, nodes, _in_chunks(records), version)
+    return time_ms or titles[-1].time_ms
 
 
-def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Record]], version: Version) -> str:
+def _in_chunks(records: Iterator[tuple[bytes, Record]]) -> Iterator[WriteChunk]:
+    return gathered((([key], [value]) for key, (_, value) in records), STAGED_PART_WRITES, STAGED_PART_BYTES)
+
+
+def make_cluster(
+    directory: Path, nodes: int, records: Iterable[WriteChunk], version: Version, cluster_id: str = ""
+) -> str:
     """Create a directory for `mynode cluster` whose nodes inherit these records; see `machine.succession`.
 
-    Returns the id of the new cluster.
+    Returns the id of the new cluster, which is random unless one is given.
 
     Raises:
         ConfigError: the number of nodes is out of range.
@@ -66,7 +98,7 @@ def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Rec
         DiskError, OSError: the disk failed or is full.
     """
     local_members(nodes, 1)
-    cluster_id, begins_at = secrets.token_hex(8), first_version(version, time_ns() // 1000)
+    cluster_id, begins_at = cluster_id or secrets.token_hex(8), first_version(version, time_ns() // 1000)
     progress = Progress("restored")
     with new_directory(directory) as draft:
         make_nodes(draft, cluster_id, nodes, _counted(inherited(records, version, begins_at), progress), begins_at)
@@ -75,10 +107,10 @@ def make_cluster(directory: Path, nodes: int, records: Iterator[tuple[bytes, Rec
     return cluster_id
 
 
-def _counted(state: Iterator[tuple[bytes, bytes]], progress: Progress) -> Iterator[tuple[bytes, bytes]]:
-    for key, value in state:
-        yield key, value
-        progress.add(1, len(key) + len(value))
+def _counted(state: Iterator[Chunk[bytes]], progress: Progress) -> Iterator[Chunk[bytes]]:
+    for keys, values in state:
+        yield keys, values
+        progress.add(len(keys), bytes_of(keys, values))
 
 
 def _time_ms(at: str) -> int:

@@ -49,7 +49,7 @@ def show_status(addresses: str, *, as_json: bool, token_file: Path | None = None
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         for row in rows:
             sys.stdout.write("  ".join(map(str.ljust, row, widths)).rstrip() + "\n")
-        sys.stdout.write("".join(f"{line}\n" for line in troubles(reports)))
+        sys.stdout.write("".join(f"{line}\n" for line in (*_backup(reports), *troubles(reports))))
         sys.stdout.write("".join(f"{each['address']}: {each['error']}\n" for each in reports if "error" in each))
     return EXIT_DONE if has_quorum(reports) else EXIT_UNREACHABLE
 
@@ -109,6 +109,14 @@ def status_rows(reports: Sequence[Report]) -> list[list[str]]:
         else [report["address"], "", "unreachable", *[""] * (len(COLUMNS) - 3)]
         for report in reports
     ]
+
+
+def _backup(reports: Iterable[Report]) -> list[str]:
+    """A line on the continuous backup, if there is one, from the node that has applied the most."""
+    newest = max(reports, key=lambda report: int(report.get("applied_index", -1)))
+    if (age_ms := newest.get("backup_age_ms")) is None:
+        return []
+    return [f"backup: {_duration(age_ms)} behind" if age_ms else "backup: up to date"]
 
 
 def troubles(reports: Iterable[Report]) -> list[str]:

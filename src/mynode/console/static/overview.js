@@ -46,6 +46,8 @@ export function showNodes(nodes, leader) {
       : [of, address, wrong("down"), ...Array(7).fill(""), wrong(error ?? "")],
   );
   fill("nodes", ["node", "address", "role", "term", "applied", "lag", "log", "sessions", "up", "version", "problems"], rows);
+  const age = leader?.status.backup_age_ms ?? null;
+  find("backup").textContent = age === null ? "" : `The continuous backup is ${age ? `${time(age)} behind` : "up to date"}.`;
 }
 
 // The same statement on all nodes becomes one row.

@@ -16,6 +16,7 @@ import trio
 from trio.testing import memory_stream_pair, memory_stream_pump
 from trio_util import move_on_when, wait_any
 
+from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.actors.plumbing.connection import FrontConnection
 from mynode.actors.plumbing.logins import Caller, Logins
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
@@ -380,7 +381,9 @@ class InProcessCluster:
         memory: ProcessMemory | None = None,
         max_memory_bytes: int = maxsize,
         work_bytes: int = WORK_BYTES,
+        backup: Callable[[NodeId], BackupTarget] | None = None,
     ) -> None:
+        self._backup = backup
         self.lease_reads = lease_reads
         self._follower_patience_ticks = follower_patience_ticks
         self.network = MemoryNetwork()
@@ -504,6 +507,7 @@ class InProcessCluster:
             run_blocking=clock.run_blocking,
             memory=self._memory,
             secret=b"in process",
+            backup=None if self._backup is None else self._backup(node_id),
         )
         node = Node(
             NodeIdentity("test", node_id),

@@ -573,6 +573,11 @@ class StatusResponse(betterproto2.Message):
     A sentence for each thing that needs an operator soon, such as a certificate that is about to expire.
     """
 
+    backup_age_ms: "int | None" = betterproto2.field(30, betterproto2.TYPE_UINT64, optional=True)
+    """
+    Since the oldest commit that the continuous backup cannot restore; 0 if it has all. Absent without such a backup.
+    """
+
 
 default_message_pool.register_message("mynode.v1", "StatusResponse", StatusResponse)
 

@@ -1,0 +1,193 @@
+"""The places that `backup_url` can name. All calls block, and raise `StoreError`."""
+
+from __future__ import annotations
+
+import fcntl
+import secrets
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from datetime import timedelta
+from pathlib import Path
+from typing import Final, Protocol
+lazy from urllib.request import url2pathname
+
+lazy import obstore
+lazy from obstore.exceptions import BaseError
+lazy from obstore.store import S3Store
+
+from mynode.base.disk import durable
+from mynode.base.errors import ConfigError, StoreError
+
+DATA: Final = "data"
+"""The folder of all files but the manifest."""
+
+
+class Store(Protocol):
+    """Named files, each of which is written whole or not at all, and is durable when the call returns."""
+
+    url: str
+
+    def get(self, name: str) -> bytes | None:
+        """The content; None if there is no such file."""
+        ...
+
+    def put(self, name: str, content: bytes) -> None:
+        """Create a file in `DATA`."""
+        ...
+
+    def swap(self, name: str, old: bytes | None, new: bytes) -> None:
+        """Replace a file in one step. Fails if its content is not `old`, where None stands for no file."""
+        ...
+
+    def names(self) -> list[str]:
+        """Those of the files in `DATA`."""
+        ...
+
+    def delete(self, names: Sequence[str]) -> None:
+        """Remove those of these files that exist."""
+        ...
+
+
+def open_store(url: str) -> Store:
+    """This asks the store nothing yet. Raises `ConfigError`."""
+    if url.startswith("file:///"):
+        return Directory(url)
+    if url.startswith("s3://") and "@" not in url:
+        return Bucket(url)
+    raise ConfigError(
+        "the URL of a backup must be s3://bucket/prefix or file:///path",
+        hint="Pass credentials in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.",
+    )
+
+
+def changed_meanwhile(store: Store, name: str) -> StoreError:
+    """The error of `Store.swap`."""
+    return StoreError(f"{store.url}/{name} was changed by somebody else")
+
+
+class Directory:
+    """A `Store` in the file system. Only its owner can read it."""
+
+    def __init__(self, url: str) -> None:
+        self.url = url.rstrip("/")
+        self._path = Path(url2pathname(url, require_scheme=True))
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        try:
+            yield
+        except OSError as error:
+            raise StoreError(f"cannot use {self.url}: {error.strerror}") from error
+
+    def get(self, name: str) -> bytes | None:
+        """See `Store`."""
+        with self._explained():
+            try:
+                return (self._path / name).read_bytes()
+            except FileNotFoundError:
+                return None
+
+    def put(self, name: str, content: bytes) -> None:
+        """See `Store`."""
+        with self._explained(), self._draft(content) as draft:
+            draft.replace(self._path / name)
+            durable.sync_path(self._path / DATA)
+
+    def swap(self, name: str, old: bytes | None, new: bytes) -> None:
+        """See `Store`. The lock is held only for the rename, because its holder may be paused."""
+        with self._explained(), self._draft(new) as draft:
+            with (self._path / "lock").open("a") as lock:
+                fcntl.flock(lock, fcntl.LOCK_EX | fcntl.LOCK_NB)
+                if self.get(name) != old:
+                    raise changed_meanwhile(self, name)
+                draft.replace(self._path / name)
+            durable.sync_path(self._path)
+
+    @contextmanager
+    def _draft(self, content: bytes) -> Iterator[Path]:
+        """A synced file. It is named like one of generation 0, so a sweep removes what a crash has left."""
+        durable.make_directory(self._path / DATA, 0o700)
+        draft = self._path / DATA / f"0-{secrets.token_hex(8)}-0"
+        try:
+            draft.touch(0o600)
+            draft.write_bytes(content)
+            durable.sync_path(draft)
+            yield draft
+        finally:
+            draft.unlink(missing_ok=True)
+
+    def names(self) -> list[str]:
+        """See `Store`."""
+        with self._explained():
+            return [f"{DATA}/{path.name}" for path in (self._path / DATA).iterdir()]
+
+    def delete(self, names: Sequence[str]) -> None:
+        """See `Store`."""
+        with self._explained():
+            for name in names:
+                (self._path / name).unlink(missing_ok=True)
+
+
+class Bucket:
+    """A `Store` with the API of S3. The endpoint, the region and the credentials come from the environment."""
+
+    def __init__(self, url: str) -> None:
+        self.url = url.rstrip("/")
+        try:
+            self._store = S3Store.from_url(
+                self.url,
+                client_options={
+                    "allow_http": True,
+                    "timeout": timedelta(minutes=2),
+                },  # HTTP only if the endpoint says so
+                retry_config={"max_retries": 5, "retry_timeout": timedelta(seconds=30)},
+            )
+        except (BaseError, ValueError) as error:
+            raise ConfigError(f"cannot use {self.url}: {_first_line(error)}") from error
+
+    @contextmanager
+    def _explained(self) -> Iterator[None]:
+        try:
+            yield
+        except (BaseError, OSError) as error:
+            raise StoreError(f"cannot use {self.url}: {_first_line(error)}") from error
+
+    def get(self, name: str) -> bytes | None:
+        """See `Store`."""
+        with self._explained():
+            return self._get(name)[0]
+
+    def _get(self, name: str) -> tuple[bytes | None, str | None]:
+        try:
+            found = obstore.get(self._store, name)
+        except FileNotFoundError:
+            return None, None
+        tag = found.meta["e_tag"]
+        return found.bytes().to_bytes(), tag
+
+    def put(self, name: str, content: bytes) -> None:
+        """See `Store`. An upload in parts could leave some behind, which no listing shows."""
+        with self._explained():
+            obstore.put(self._store, name, content, use_multipart=False)
+
+    def swap(self, name: str, old: bytes | None, new: bytes) -> None:
+        """See `Store`."""
+        with self._explained():
+            found, tag = self._get(name)
+            if found != old:
+                raise changed_meanwhile(self, name)
+            obstore.put(self._store, name, new, mode="create" if old is None else {"e_tag": tag}, use_multipart=False)
+
+    def names(self) -> list[str]:
+        """See `Store`."""
+        with self._explained():
+            return [file["path"] for page in obstore.list(self._store, DATA, chunk_size=1000) for file in page]
+
+    def delete(self, names: Sequence[str]) -> None:
+        """See `Store`."""
+        with self._explained():
+            obstore.delete(self._store, list(names))
+
+
+def _first_line(error: Exception) -> str:
+    return str(error).partition("\n\n")[0].replace("\n", " ")

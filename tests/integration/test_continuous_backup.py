@@ -1,0 +1,319 @@
+"""The continuous backup of three nodes in virtual time, with a store in memory that can fail, hang and lose answers."""
+
+from random import Random
+
+import pytest
+import trio
+
+from mynode.actors.plumbing import backup_writer
+from mynode.actors.plumbing.backup_writer import BackupTarget
+from mynode.backup.continuous import manifest as manifests
+from mynode.backup.continuous import replay
+from mynode.backup.continuous.archive import Archive
+from mynode.backup.continuous.replay import existing_manifest, find_moment, state_at
+from mynode.backup.continuous.standing import SLOT
+from mynode.backup.continuous.stores import changed_meanwhile
+from mynode.base.disk.memory import MemoryDisk
+from mynode.base.disk.temporary import TemporaryFiles
+from mynode.base.errors import ConfigError, CorruptionError, StoreError
+from mynode.mvcc import keyspace
+from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.examples import seeds
+
+KEY = b"k" * 32
+
+
+class MemoryStore:
+    url = "memory:"
+
+    def __init__(self):
+        self.files, self.requests, self.written_bytes = {}, 0, 0
+        self.random, self.failing, self.slowest_s = Random(0), 0.0, 0.01
+        self.check = lambda: None
+
+    async def run(self, call):
+        """A request can be slow, fail, or succeed without an answer."""
+        self.requests += 1
+        await trio.sleep(self.random.random() * self.slowest_s)
+        self.fail_by_chance()
+        result = call()
+        self.check()
+        self.fail_by_chance()
+        return result
+
+    def fail_by_chance(self):
+        if self.random.random() < self.failing:
+            raise StoreError("the store is down")
+
+    def get(self, name):
+        return self.files.get(name)
+
+    def put(self, name, content):
+        self.files[name] = content
+        self.written_bytes += len(content)
+
+    def swap(self, name, old, new):
+        if self.files.get(name) != old:
+            raise changed_meanwhile(self, name)
+        self.put(name, new)
+
+    def names(self):
+        return [name for name in self.files if name != "manifest"]
+
+    def delete(self, names):
+        for name in names:
+            self.files.pop(name, None)
+
+
+class Site:
+    """A cluster that backs up to a store."""
+
+    def __init__(self, nursery, store, seed=1, retention_s=3_600, size=3):
+        self.store, self.archive, self.retention_s = store, Archive(store, KEY), retention_s
+        self.cluster = InProcessCluster(size, seed=seed, nursery=nursery, backup=self._target)
+
+    def _target(self, node):
+        async def run(call):
+            await self.cluster.network.wait_while_paused(node)
+            result = await self.store.run(call)
+            await self.cluster.network.wait_while_paused(node)
+            return result
+
+        return BackupTarget(self.archive, self.retention_s, run)
+
+    async def start(self):
+        await self.cluster.start_all()
+        await self.execute("CREATE TABLE t (id SERIAL PRIMARY KEY, v TEXT)")
+        await self.execute("CREATE INDEX ON t (v)")
+        return self
+
+    async def leader(self):
+        return self.cluster.nodes[await self.cluster.leader()]
+
+    async def execute(self, sql):
+        return await SqlClient(await self.leader()).execute(sql)
+
+    async def state(self):
+        return live(dict((await (await self.leader()).slots.fresh_view()).scan(b"", keyspace.BACKUP)))
+
+    def restored(self, time_s=None):
+        moment = find_moment(existing_manifest(self.archive), None if time_s is None else int(1000 * time_s))
+        chunks = state_at(self.archive, moment, TemporaryFiles(MemoryDisk()))
+        pairs = [pair for chunk in chunks for pair in zip(*chunk, strict=True)]
+        assert [key for key, _ in pairs] == sorted(dict(pairs))
+        return live({key: value for key, value in pairs if value is not None and key < keyspace.BACKUP})
+
+    async def status(self):
+        return await (await self.leader()).status()
+
+
+def live(records):
+    """Without dropped tables and the notes about them, which are collected at other times."""
+    notes = [key for key in records if key.startswith(keyspace.GARBAGE)]
+    dead = (keyspace.GARBAGE, *(note[1:] for note in notes))
+    return {key: value for key, value in records.items() if not key.startswith(dead)}
+
+
+@pytest.fixture(autouse=True)
+def small_files(monkeypatch):
+    monkeypatch.setattr(backup_writer, "BACKUP_FILE_BYTES", 2_000)
+    monkeypatch.setattr(manifests, "BACKUP_MERGED_BYTES", 8_000)
+    monkeypatch.setattr(manifests, "BACKUP_SMALLEST_BASE_BYTES", 10_000)
+    monkeypatch.setattr(manifests, "_PERIODS_MS", (30_000, 10_000))
+    monkeypatch.setattr(replay, "_RUN_BYTES", 3_000)
+
+
+@pytest.fixture
+async def site(nursery):
+    return await Site(nursery, MemoryStore()).start()
+
+
+CHANGES = (
+    "INSERT INTO t (v) SELECT md5(random()::text) FROM generate_series(1, 20)",
+    "INSERT INTO t (v) VALUES ('one')",
+    "UPDATE t SET v = md5(v) WHERE id % 7 = 0",
+    "DELETE FROM t WHERE id % 11 = (SELECT max(id) % 11 FROM t)",
+    "DROP TABLE IF EXISTS copy",
+    "CREATE TABLE IF NOT EXISTS copy AS SELECT * FROM t",
+)
+
+
+@pytest.mark.parametrize("seed", [*seeds(3), *seeds(30)[10:]])
+async def test_every_retained_moment_can_be_restored_whatever_fails(nursery, autojump_clock, seed):
+    random, store = Random(seed), MemoryStore()
+    site = await Site(nursery, store, seed, retention_s=60).start()
+    cluster, states = site.cluster, {}
+    await trio.sleep(5)
+
+    def has_all_files():
+        assert {file.name for file in existing_manifest(site.archive).files()} <= store.files.keys()
+
+    async def pause(node):
+        cluster.network.pause(node)
+        await trio.sleep(random.uniform(2, 9))
+        cluster.network.resume(node)
+
+    store.random, store.failing, store.slowest_s, store.check = random, 0.03, 0.3, has_all_files
+    for step in range(45):
+        await site.execute(random.choice(CHANGES))
+        before = await site.state()
+        await trio.sleep(0.1)
+        now = trio.current_time()
+        await trio.sleep(random.uniform(0.1, 3))
+        if await site.state() == before:  # The node also writes by itself.
+            states[now] = before
+        if step % 10 == 4:
+            await cluster.crash(leader := await cluster.leader())
+            await cluster.start(leader)
+        elif step % 10 == 9:
+            nursery.start_soon(pause, await cluster.leader())
+            await trio.sleep(3)
+    store.failing, store.slowest_s = 0, 0.01
+    await trio.sleep(15)
+
+    assert site.restored() == await site.state()
+    retained = {time: state for time, state in states.items() if time > trio.current_time() - 60}
+    assert len(retained) > 10
+    assert [time for time, state in retained.items() if site.restored(time) != state] == []
+    span = existing_manifest(site.archive).live
+    assert [base.time_ms <= span.time_ms - 60_000 for base in span.complete[:2]] == [True, False], "older ones are gone"
+    await cluster.crash(await cluster.leader())
+    await site.execute(CHANGES[1])
+    await trio.sleep(5)
+    assert sorted(store.names()) == sorted(file.name for file in existing_manifest(site.archive).files())
+
+
+async def test_a_large_transaction_enters_the_backup_whole(site, autojump_clock, monkeypatch):
+    monkeypatch.setattr(backup_writer, "BACKUP_FILE_BYTES", 500_000)
+    await trio.sleep(5)
+    before, states = await site.state(), []
+    site.store.check = lambda: states.append(site.restored())
+    await site.execute("INSERT INTO t (id, v) SELECT n, repeat('x', 4000) || n FROM generate_series(1, 400) n")
+    await trio.sleep(2.5)
+    site.store.check = lambda: None
+    await trio.sleep(5)
+    rows = {sum(key.startswith(keyspace.ROWS) for key in state) for state in [before, *states, site.restored()]}
+    assert (rows, site.restored()) == ({0, 400}, await site.state())
+
+
+async def test_an_idle_cluster_uploads_nothing_and_files_are_merged(site, autojump_clock):
+    for _ in range(30):
+        await site.execute(CHANGES[1])
+        await trio.sleep(2)
+    await trio.sleep(10)
+    assert len(site.store.files) < 15
+    requests, written = site.store.requests, site.store.written_bytes
+    await trio.sleep(40)
+    assert site.store.requests == requests
+    await site.cluster.crash(await site.cluster.leader())
+    await trio.sleep(10)
+    assert (site.store.written_bytes, (await site.status()).backup_age_ms) == (written, 0)
+
+
+async def test_a_store_that_is_down_costs_no_commit_until_the_slot_is_lost(site, autojump_clock):
+    await trio.sleep(5)
+    site.store.failing = 1
+    await site.execute(CHANGES[0])
+    await trio.sleep(30)
+    assert [round((await node.status()).backup_age_ms, -4) for node in site.cluster.nodes.values()] == [30_000] * 3
+    assert (await site.status()).warnings == ("the backup fails: the store is down",)
+    site.store.failing = 0
+    await trio.sleep(5)
+    saved, time = await site.state(), trio.current_time()
+    assert (site.restored(), (await site.status()).backup_age_ms, (await site.status()).warnings) == (saved, 0, ())
+
+    site.store.failing = 1
+    await site.execute(CHANGES[0])
+    await trio.sleep(10)
+    slots = (await site.leader()).slots
+    await slots.give_up(await slots.find(SLOT), "of a test")
+    await trio.sleep(10)
+    assert round((await site.status()).backup_age_ms, -4) == 20_000
+    site.store.failing = 0
+    await trio.sleep(10)
+    assert (site.restored(), (await site.status()).backup_age_ms) == (await site.state(), 0)
+    assert site.restored(existing_manifest(site.archive).spans[0].time_ms / 1000 + 0.0005) == saved
+    with pytest.raises(ConfigError, match="does not have"):
+        site.restored(time + 10)
+
+
+async def test_another_cluster_writes_nothing(site, nursery, autojump_clock):
+    await trio.sleep(5)
+    files = dict(site.store.files)
+    other = await Site(nursery, site.store, seed=2, size=1).start()
+    await trio.sleep(10)
+    assert site.store.files == files
+    assert "has the backup of another cluster" in (await other.status()).warnings[0]
+
+
+async def test_of_two_copies_of_a_cluster_only_one_goes_on(nursery, autojump_clock):
+    site = await Site(nursery, MemoryStore(), size=1).start()
+    await trio.sleep(5)
+    await site.cluster.stop(1)
+    twin = Site(nursery, site.store, size=1)
+    for name in site.cluster.disks[1].list():
+        original, copy = site.cluster.disks[1].open(name), twin.cluster.disks[1].create(name)
+        copy.write(0, original.read(0, original.size()))
+    for each in (site, twin):
+        await each.cluster.start_all()
+    await trio.sleep(5)
+    for _ in range(3):
+        for each, text in ((site, "first"), (twin, "second"), (twin, "more")):
+            await each.execute(f"INSERT INTO t (v) VALUES ('{text}')")
+            await trio.sleep(3)
+    winner, loser = (twin, site) if (await site.status()).warnings else (site, twin)
+    assert (site.restored(), (await winner.status()).warnings) == (await winner.state(), ())
+    assert "has the backup of another cluster" in (await loser.status()).warnings[0]
+
+
+async def test_each_missing_or_damaged_file_is_named(site, autojump_clock):
+    for change in CHANGES:
+        await site.execute(change)
+        await trio.sleep(0.5)
+    await trio.sleep(2)
+    files, moment = site.store.files, find_moment(existing_manifest(site.archive), None)
+    needed = ["manifest", *(file.name for file in (*moment.base.parts, *moment.span.changes_after(moment.base.begun)))]
+    assert len(needed) > 3
+    for name in needed:
+        whole = files.pop(name)
+        for content in (
+            None,
+            b"",
+            whole[:-1],
+            whole[:60] + b"\0\1" + whole[62:],
+            files[needed[needed.index(name) - 1]],
+        ):
+            files[name] = content
+            with pytest.raises((CorruptionError, ConfigError), match=name):
+                site.restored()
+        files[name] = whole
+    for key, problem in ((None, "no key file was given"), (b"x" * 32, "another key")):
+        with pytest.raises(ConfigError, match=problem):
+            existing_manifest(Archive(site.store, key))
+
+
+async def test_a_file_that_somebody_has_removed_leads_to_a_new_base(site, autojump_clock):
+    for _ in range(2):
+        await site.execute(CHANGES[1])
+        await trio.sleep(2)
+    del site.store.files[existing_manifest(site.archive).live.changes[-1].name]
+    await trio.sleep(30)
+    await site.execute(CHANGES[1])
+    await trio.sleep(5)
+    assert site.restored() == await site.state()
+
+
+async def test_a_restore_follows_files_that_are_merged_meanwhile(site, autojump_clock):
+    for _ in range(3):
+        await site.execute(CHANGES[1])
+        await trio.sleep(2.5)
+    moment, state = find_moment(existing_manifest(site.archive), None), await site.state()
+    await trio.sleep(30)
+    await site.execute(CHANGES[1])
+    await trio.sleep(5)
+    assert moment.span.changes[-1].name not in site.store.files
+    chunks = state_at(site.archive, moment, TemporaryFiles(MemoryDisk()))
+    assert (
+        live({key: value for chunk in chunks for key, value in zip(*chunk, strict=True) if key < keyspace.BACKUP})
+        == state
+    )
