@@ -12,14 +12,18 @@ from functools import partial
 from itertools import count
 from pathlib import Path
 from random import Random
+from time import time_ns
 from typing import Final, TextIO
 
 import trio
+from trio_util import periodic
 
 from mynode import __version__
+from mynode.backup.continuous.archive import open_archive
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
+from mynode.client.client import Client
 from mynode.cluster.directory import ClusterPlan, write_joining_config, write_node_configs
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command
@@ -29,6 +33,7 @@ from mynode.verification.checkers.history import Anomaly, edn_lines
 from mynode.verification.torture.nemesis import CLOCK, FAULTS, TRANSFER, Nemesis
 from mynode.verification.torture.network import Network, open_network
 from mynode.verification.torture.report import Run, page
+from mynode.verification.torture.restores import check_restores
 from mynode.verification.workloads.basic import Workload
 from mynode.verification.workloads.clients import Clients, choose_workloads
 
@@ -38,6 +43,8 @@ SPARE: Final = (6, 7, 8, 9)
 """Nodes that join during the run. Each replaces a node that leaves."""
 _MAX_EXTRA_S: Final = 300
 """How long a run may overrun. It needs only a few seconds, unless the cluster is broken or the machine is busy."""
+_BACKUP_POLL_S: Final = 0.2
+_MOST_RESTORES: Final = 10
 _SETTINGS: Final[Mapping[str, str | int]] = {
     "log_format": "logfmt",
     "max_memory": "15%",
@@ -135,11 +142,13 @@ class _Torture:
         self._log = log
         self._clocks = {node: directory / f"clock-{node}" for node in addresses} if CLOCK in faults else {}
         self._faults = faults
+        self._backup_url = (directory / "backup").absolute().as_uri()
         self._run: Run | None = None
 
     async def run(self, seconds: float) -> Run:
         """Run everything, and judge."""
         settings = {**_SETTINGS, "insecure": bool(self._network.namespaces)}  # no other machine reaches the namespaces
+        settings["backup_url"] = self._backup_url
         write_node_configs(self._plan, settings)
         for node in SPARE:
             write_joining_config(self._plan, node, self._everyone.members[node], settings)
@@ -172,6 +181,16 @@ class _Torture:
         }
         return ["env", *(f"{name}={value}" for name, value in settings.items()), *command]
 
+    async def _check_backup(self, observer: Client, clients: Clients, began_ms: int, seconds: float) -> list[Anomaly]:
+        """Wait until the backup has all that the clients wrote, and restore some of its moments."""
+        archive, written = open_archive(self._backup_url, None), await observer.execute("CREATE TABLE the_end ()")
+        async for _ in periodic(_BACKUP_POLL_S):
+            manifest = archive.read_manifest()[0]
+            if manifest is not None and manifest.live.complete and manifest.live.version >= written.version:
+                break
+        moments = min(_MOST_RESTORES, 1 + int(seconds) // 15)
+        return await check_restores(archive, clients.histories, began_ms=began_ms, moments=moments, random=self._random)
+
     async def _work(self, faults: Faults, seconds: float) -> Run:
         addresses = self._plan.addresses
         where = "in network namespaces" if self._network.namespaces else "on loopback"
@@ -192,6 +211,7 @@ class _Torture:
         ):
             is_calm = set(self._faults) == {TRANSFER}
             clients = Clients(client, open_stream, Random(self._random.random()), self._workloads, is_calm=is_calm)
+            began_ms = time_ns() // 10**6
             nemesis = Nemesis(
                 observer,
                 self._everyone,
@@ -215,6 +235,7 @@ class _Torture:
                 ended = clients.now()
                 say("all faults are repaired; reading everything")
                 await clients.read_everything(client)
+                self._log.surprises += await self._check_backup(observer, clients, began_ms, seconds)
             if limit.cancelled_caught:
                 self._log.surprises.append(Anomaly("the cluster does not work without faults", (), ("see nodes.log",)))
         return Run(
