@@ -373,7 +373,7 @@ SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 DECODED_ROWS_BYTES: Final = 256 * MIB
 """Memory for the decoded rows of tables that are scanned repeatedly."""
 DECODED_COLUMNS_BYTES: Final = 512 * MIB
-"""Memory for the decoded columns of large tables; see `mvcc.stretches`."""
+"""Memory for the decoded columns of large tables, in a process without `memory_shares`; see `mvcc.stretches`."""
 PAGE_CACHE_BYTES: Final = 256 * MIB
 """Memory for tree nodes that are in the page file. Changes since the last checkpoint need additional memory."""
 

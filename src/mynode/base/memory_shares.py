@@ -14,6 +14,8 @@ from mynode.base.frozen import Frozen
 
 _PROGRAM_BYTES: Final = 112 * limits.MIB
 """The interpreter with all modules that a node may load."""
+_LIMITED_BYTES: Final = 1024 * limits.MIB
+"""More than all other shares can take together. So on a large node, columns get much of what those leave."""
 
 
 class MemoryShares(Frozen):
@@ -40,7 +42,7 @@ class MemoryShares(Frozen):
         return cls(
             pages=min(limits.PAGE_CACHE_BYTES, rest // 4),
             rows=min(limits.DECODED_ROWS_BYTES, rest // 16),
-            columns=min(limits.DECODED_COLUMNS_BYTES, rest // 10),
+            columns=max(rest // 10, rest // 2 - _LIMITED_BYTES),
             unwritten=min(limits.CHECKPOINT_BYTES, rest // 16),
             log_tail=min(limits.LOG_TAIL_BYTES, rest // 32),
             work=min(limits.MAX_WORK_BYTES, rest // 5),

@@ -34,11 +34,12 @@ from typing import Any, Final, Protocol, runtime_checkable
 from mynode.values.citext import Citext
 from mynode.values.datetimes import with_offset
 from mynode.values.documents import Json
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.intervals import interval_of
 from mynode.values.padding import result_padding
 from mynode.values.ranges import Multirange, Range
 from mynode.values.text import format_text
-from mynode.values.types import CITEXT, JSON, JSONB, LTREE, PG_LSN, Value
+from mynode.values.types import CITEXT, EMBEDDINGS, JSON, JSONB, LTREE, PG_LSN, Value
 
 
 @singledispatch
@@ -135,12 +136,12 @@ def _(parameter: datetime) -> Value:
 # --- results ---------------------------------------------------------------------------------------------------------
 
 
-_AS_TEXTS: Final = frozenset(each.name for each in (JSON, JSONB, CITEXT, PG_LSN, LTREE))
+_AS_TEXTS: Final = frozenset(each.name for each in (JSON, JSONB, CITEXT, PG_LSN, LTREE, *EMBEDDINGS))
 
 
 def result_change(type_name: str) -> Callable[[Any], Any] | None:
     """What a program gets for the values of a column: arrays as lists, JSON as text, a CHAR(n) with its spaces."""
-    if type_name.endswith("[]") or "range" in type_name or type_name in _AS_TEXTS:
+    if type_name.endswith("[]") or "range" in type_name or type_name.partition("(")[0] in _AS_TEXTS:
         return _changed
     return result_padding(type_name)
 
@@ -148,7 +149,7 @@ def result_change(type_name: str) -> Callable[[Any], Any] | None:
 def _changed(value: Any) -> Any:
     if isinstance(value, (Json, Citext)):
         return value.text
-    if isinstance(value, (Range, Multirange)):
+    if isinstance(value, (Range, Multirange, Embedding)):
         return format_text(value)
     return list(map(_changed, value)) if isinstance(value, tuple) else value
 

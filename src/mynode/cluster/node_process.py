@@ -64,7 +64,7 @@ def import_everything() -> None:
     Later an import would stall Raft, and would fail if the node has no file descriptor left or if its installation has
     been replaced. Only stemmers, ICU and Python's codecs are left to the first statement that needs them.
     """
-    # MyNode uses no BLAS. numpy's would start a thread for each core, and end the process if one cannot start.
+    # numpy's BLAS would start a thread for each core, and end the process if one cannot start.
     os.environ["OPENBLAS_NUM_THREADS"] = "1"
     for name in _PACKAGES.split():
         package = import_module(f"mynode.{name}")

@@ -36,7 +36,7 @@ class Gaps:
     Invariant: the end of each range is beyond its start, in the direction of the scan.
     """
 
-    __slots__ = ("_found", "_sparse")
+    __slots__ = ("__weakref__", "_found", "_sparse")
 
     def __init__(self) -> None:
         self._found: OrderedDict[tuple[bytes, bool], tuple[bytes, Version]] = OrderedDict()

@@ -34,12 +34,14 @@ class Stretch(Frozen):
     Attributes:
         twigs: the nodes that decide what these keys hold; none if the transaction sees something else there.
         reader: reads them, without the writes that the statement has made since its scan began.
+        lineage: the same object for all views of one state machine; None in a past or an overlay.
     """
 
     low: bytes
     high: bytes
     twigs: tuple[Node, ...]
     reader: Transaction
+    lineage: object = None
 
     @property
     def identity(self) -> Hashable:
@@ -47,17 +49,20 @@ class Stretch(Frozen):
         return self.low, self.high, *map(id, self.twigs)
 
 
-def stretches(transaction: Transaction, low: bytes, high: bytes) -> Iterator[Stretch]:
+def stretches(transaction: Transaction, low: bytes, high: bytes, twigs: int | None = None) -> Iterator[Stretch]:
     """The stretches of the range, in key order, as the transaction sees it now. Nothing enters the read set.
 
     A stretch in which it has written has no twigs. In a past or an overlay, the whole range is one such stretch.
+
+    Args:
+        twigs: how many each has, instead of `TWIGS`.
     """
     view = transaction.view
     is_overlaid = isinstance(view.tree, OverlaidTree) and not view.tree.is_plain(low, high)
     if type(view) is not ReadView or is_overlaid:
         return iter((Stretch(low, high, (), transaction),))
     reader = Transaction(view, record_reads=False)
-    clean = (Stretch(*part, reader) for part in view.tree.twigs(low, high, TWIGS))
+    clean = (Stretch(*part, reader, view.gaps) for part in view.tree.twigs(low, high, twigs or TWIGS))
     if not transaction.has_written_in(low, high):
         return clean
     own = transaction.at_present()
@@ -73,10 +78,14 @@ class Sized(Protocol):
 
 
 class _Entry:
-    __slots__ = ("items", "size_bytes", "used", "watches")
+    """`watches` remove or retire it when a twig is freed. Only a lasting entry has a `lineage`."""
 
-    def __init__(self, watches: list[ref[Node]]) -> None:
+    __slots__ = ("high", "items", "lineage", "low", "size_bytes", "used", "watches")
+
+    def __init__(self, stretch: Stretch, watches: list[ref[Node]]) -> None:
         self.items: dict[Hashable, Any] = {}
+        self.low, self.high = stretch.low, stretch.high
+        self.lineage: ref[object] | None = None
         self.size_bytes = 0
         self.used = 0
         self.watches = watches
@@ -86,6 +95,8 @@ class StretchCache:
     """Keeps items for stretches, until one of their twigs is freed or the room is needed.
 
     A scan never evicts what was used since it began. So if a table is too large, each scan still finds its first part.
+
+    Items that `last` stay for `find_earlier` after their stretch has changed, until a successor replaces them.
 
     Attributes:
         limit_bytes: how much memory all items may take.
@@ -102,6 +113,10 @@ class StretchCache:
         """How much memory the items take."""
         return sum([entry.size_bytes for entry in list(self._entries.values())])
 
+    def clear(self) -> None:
+        """Free all items."""
+        self._entries.clear()
+
     def now(self) -> int:
         """The time for `keep`, which a scan takes when it begins."""
         return next(self._clock)
@@ -114,11 +129,33 @@ class StretchCache:
         entry.used = self.now()
         return entry.items
 
-    def keep(self, stretch: Stretch, items: dict[Hashable, Sized], began: int) -> None:
-        """Add items, if there is room or if entries that were not used since `began` can make room."""
+    def find_earlier(self, stretch: Stretch) -> list[dict[Hashable, Any]]:
+        """The lasting items of the stretches that overlap this one, in any view of its lineage."""
+        found = list(self._overlapping(stretch).values())
+        for entry in found:
+            entry.used = self.now()
+        return [entry.items for entry in found]
+
+    def _overlapping(self, stretch: Stretch) -> dict[Hashable, _Entry]:
+        return {
+            identity: entry
+            for identity, entry in self._entries.copy().items()
+            if entry.low < stretch.high and stretch.low < entry.high
+            if entry.lineage is not None and entry.lineage() is stretch.lineage is not None
+        }
+
+    def keep(self, stretch: Stretch, items: dict[Hashable, Sized], began: int, *, last: bool = False) -> None:
+        """Add items, if there is room or if entries that were not used since `began` can make room.
+
+        Args:
+            last: they replace the lasting items that end within this stretch. Scans ascend, so those are used up.
+        """
         if not stretch.twigs:
             return
         entries, identity = self._entries, stretch.identity
+        for other, earlier in self._overlapping(stretch).items() if last else ():
+            if other != identity and earlier.high <= stretch.high:
+                entries.pop(other, None)
         known = self.find(stretch)
         new = {name: item for name, item in items.items() if name not in known}
         size_bytes = sum([item.size_bytes for item in new.values()])
@@ -126,9 +163,10 @@ class StretchCache:
             return
         entry = entries.get(identity)
         if entry is None:
-            entry = entries[identity] = _Entry(
-                [ref(twig, lambda _: entries.pop(identity, 0)) for twig in stretch.twigs]
-            )
+            watches = [ref(twig, lambda _: _retire(entries, identity)) for twig in stretch.twigs]
+            entry = entries[identity] = _Entry(stretch, watches)
+        if last:
+            entry.lineage = ref(stretch.lineage, lambda _: _forget_ended(entries))
         entry.items = {**entry.items, **new}
         entry.size_bytes += size_bytes
         entry.used = self.now()
@@ -142,6 +180,20 @@ class StretchCache:
                 self._entries.pop(identity, None)
                 missing_bytes -= entry.size_bytes
         return missing_bytes <= 0
+
+
+def _retire(entries: dict[Hashable, _Entry], identity: Hashable) -> None:
+    """Another twig may get the id of the freed one, so a lasting entry moves to a key that no stretch has."""
+    if (entry := entries.pop(identity, None)) is not None and entry.lineage is not None:
+        entry.watches = []
+        entries[object()] = entry
+
+
+def _forget_ended(entries: dict[Hashable, _Entry]) -> None:
+    """A state machine is gone, so nobody will replace its lasting entries."""
+    for key, entry in entries.copy().items():
+        if entry.lineage is not None and entry.lineage() is None:
+            entries.pop(key, None)
 
 
 COLUMN_CACHE: Final = StretchCache()

@@ -34,7 +34,7 @@ Checks and foreign keys can have not_valid, indexes nulls_are_equal and primary 
 Checks and foreign keys can have is_enforced (default: true), checks no_inherit, and keys and indexes has_period.
 Columns can have null_constraint (name, not_valid, no_inherit, comment) and virtual.
 Indexes can also have method (default: btree), inverted (default: false) and searched_with (`extensions`).
-Indexes can have operators, may_defer, routine_copies and rules (pairs of a subject and a version).
+Indexes can have options, operators, may_defer, routine_copies and rules (pairs of a subject and a version).
 Tables can have partitioning (strategy, keys, revision, rules) and partition (parent, kinds, values).
 Tables can have materialized (the fields of a view), unpopulated, row_security, forces_row_security and policies (id,
 name, command, permissive, roles, the fields of two views or nil, comment). Views can have defaults (one per column).
@@ -634,6 +634,7 @@ def _encode_index(index: Index) -> _Fields:
             "inverted": index.is_inverted,
             "operators": index.operators,
             "may_defer": index.may_defer,
+            "options": index.options,
             "has_period": index.has_period,
             "first_id": index.first_id,
             "routine_copies": index.routine_copies,
@@ -665,6 +666,7 @@ def _decode_index(fields: _Fields) -> Index:
         operators=fields.get("operators", ()),
         first_id=fields.get("first_id", NO_ID),
         may_defer=fields.get("may_defer", False),
+        options=fields.get("options", ()),
         has_period=fields.get("has_period", False),
         routine_copies=fields.get("routine_copies", b""),
         rules=fields.get("rules", ()),

@@ -101,6 +101,8 @@ def _is_copied(kind: RecordKind, name: bytes, record: bytes) -> bool:
             return not is_temporary(decode_routine(record).schema)
         case RecordKind.DATABASE | RecordKind.DEFAULTS | RecordKind.ACCESS | RecordKind.ROLE | RecordKind.MARK:
             return False
+        case RecordKind.SUBSCRIPTION:  # Two databases cannot share a slot.
+            return False
         case _:
             assert_never(kind)
 

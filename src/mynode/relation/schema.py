@@ -232,6 +232,7 @@ class Index(Frozen):
         routine_copies: like `searched_with`, for user-defined functions (`mynode.sql.routines.indexed`).
         rules: with which its entries were computed, if it `has_rules`. Empty if a release before 0.4.0 built it.
         first_id: the id that it had before it was first rebuilt, if it was.
+        options: those of `hnsw` and `ivfflat`, such as `m=16`. They have no effect, and are kept for dumps.
     """
 
     id: int
@@ -257,6 +258,7 @@ class Index(Frozen):
     rules: Rules = ()
     first_id: int = NO_ID
     has_period: bool = False
+    options: tuple[str, ...] = ()
 
     @property
     def oid(self) -> int:

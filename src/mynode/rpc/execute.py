@@ -25,6 +25,7 @@ from mynode.session.api import Row, StatementReply, StatementRequest, Transactio
 from mynode.session.signals import UNASKED
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet
 from mynode.values.intervals import Interval
 from mynode.values.padding import changed_rows, result_padding
@@ -189,7 +190,7 @@ def _encode_value(value: Value) -> bytes:
             return delimited(_TEXT_FIELD, value.text.encode())
         case bytes():
             return delimited(_BLOB_FIELD, value)
-        case Range() | Multirange():
+        case Range() | Multirange() | Embedding():
             return delimited(_TEXT_FIELD, format_text(value).encode())
         case Decimal() | date() | time() | Interval() | UUID() | Inet() | Json() | ObjectId() | Record() | tuple():
             return delimited(_TEXT_FIELD, format_text(value).encode())

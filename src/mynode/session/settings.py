@@ -593,6 +593,14 @@ _WITHOUT_EFFECT: Final[Mapping[str, tuple[str, Reader]]] = {
     "seq_page_cost": ("1", read_real),
     "synchronize_seqscans": ("on", read_boolean),
     "temp_buffers": ("8MB", Integer("8kB", 100)),
+    # MyNode's search for the nearest vectors is always exact.
+    "hnsw.ef_search": ("40", Integer("", 1, 1_000)),
+    "hnsw.iterative_scan": ("off", OneOf(("off", "relaxed_order", "strict_order"))),
+    "hnsw.max_scan_tuples": ("20000", Integer("", 1)),
+    "hnsw.scan_mem_multiplier": ("1", read_real),
+    "ivfflat.iterative_scan": ("off", OneOf(("off", "relaxed_order"))),
+    "ivfflat.max_probes": ("32768", Integer("", 1, 32_768)),
+    "ivfflat.probes": ("1", Integer("", 1, 32_768)),
     # MyNode promises more: every commit is durable, and a transaction that only reads never conflicts.
     "synchronous_commit": ("on", OneOf(("local", "remote_write", "remote_apply", "on", "off"))),
     "default_transaction_deferrable": ("off", read_boolean),

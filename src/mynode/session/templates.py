@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from dataclasses import replace
 from functools import partial
-from itertools import chain
 
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import DependentObjectsError, InsufficientPrivilegeError, InvalidParameterValueError
@@ -25,7 +24,7 @@ from mynode.relation.roles import OWNERSHIP, Role
 from mynode.relation.schema import Database, Sequence
 from mynode.session.api import Notice
 from mynode.session.as_of import view_as_of
-from mynode.sql.binding.privileges import current_role, has_privilege
+from mynode.sql.binding.privileges import Object, current_role, has_privilege
 from mynode.sql.cascade import dependents_outside
 from mynode.sql.ddl.role_changes import uses_of_role
 from mynode.sql.execution.context import ExecutionContext
@@ -121,9 +120,10 @@ def _check_needs_nothing_temporary(catalog: Catalog) -> None:
 
 def _check_owns_all(role: Role, today: Catalog, catalog: Catalog) -> None:
     """A sequence that belongs to a table has the owner of that."""
-    sequences = (each for each in catalog.sequences.values() if each.belongs_to is None)
-    relations = chain(catalog.tables.values(), catalog.internal_tables.values(), catalog.views.values(), sequences)
-    for each in (catalog.here, *relations, *catalog.routines.values()):
+    owned: list[Object] = [catalog.here, *catalog.tables.values(), *catalog.internal_tables.values()]
+    owned += [*catalog.views.values(), *catalog.routines.values()]
+    owned += [each for each in catalog.sequences.values() if each.belongs_to is None]
+    for each in owned:
         if not has_privilege(today, role, each, OWNERSHIP):
             raise InsufficientPrivilegeError(
                 f'permission denied to copy the past of database "{catalog.database_name}"',

@@ -142,6 +142,7 @@ from mynode.values.types import (
     record_of,
     uncollated,
 )
+lazy from mynode.values.embeddings import forms as embedding_forms
 lazy from mynode.values.extended import api as extended_types
 
 Converter: TypeAlias = Callable[..., Value]
@@ -438,6 +439,8 @@ def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
         return _with_collations(source, target)
     if (convert := extended_types.CONVERTERS.get((source, target))) is not None:
         return Cast(source, target, CastLevel.EXPLICIT, convert)
+    if (of_embeddings := embedding_forms.converter(source, target)) is not None:
+        return Cast(source, target, CastLevel.IMPLICIT if of_embeddings[1] else CastLevel.ASSIGNMENT, of_embeddings[0])
     if (source in SEARCH_NAMES and target in _OIDS) or (source in _OIDS and target in SEARCH_NAMES):
         level = CastLevel.ASSIGNMENT if target in INTEGERS else CastLevel.IMPLICIT
         return Cast(source, target, level, _needs_catalog)

@@ -19,12 +19,13 @@ from uuid import UUID
 from mynode.base.pausing import MOST_AT_ONCE, pause_if_due, with_pauses
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.intervals import Interval
 from mynode.values.nans import canonical
 from mynode.values.padding import spelled
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
-from mynode.values.types import CITEXT, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
+from mynode.values.types import CITEXT, DENSE_EMBEDDINGS, FLOAT, INTERVAL, JSONB, NUMERIC, REAL, RECORD, SqlType, Value
 
 OrderKey: TypeAlias = tuple[object, ...]
 
@@ -211,7 +212,7 @@ def numeric_less_or_equal(left: Decimal, right: Decimal) -> bool:
     return right != right or (left == left and left <= right)
 
 
-_HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB, CITEXT))
+_HAS_EQUAL_FORMS: Final = frozenset((NUMERIC, REAL, FLOAT, INTERVAL, JSONB, CITEXT, *DENSE_EMBEDDINGS))
 
 
 def has_equal_forms(type_: SqlType) -> bool:
@@ -236,6 +237,8 @@ def exact(value: object) -> Hashable:
             return value.parts
         case Json() | Citext():
             return value.text
+        case Embedding():
+            return value.data
         case Record():
             return value.names, exact(value.values)
         case Range():

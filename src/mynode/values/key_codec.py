@@ -44,7 +44,8 @@ A column of an index can also have a descending order, and its NULLs first or la
 
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
-A CITEXT is encoded as the TEXT in lower case. An infinite value has only zeros or only ones after its tag.
+A CITEXT is encoded as the TEXT in lower case, and an embedding as the BYTEA of its `order`.
+An infinite value has only zeros or only ones after its tag.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. `key_parts` decodes some keys.
@@ -74,6 +75,7 @@ from mynode.values.datetimes import (
     since_midnight,
 )
 from mynode.values.documents import Jsonb
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import (
     Infinite,
@@ -276,6 +278,7 @@ _ENCODERS: Final = _Encoders(
         Interval: _encode_interval,
         InfiniteInterval: lambda value: bytes((INTERVAL_TAG, *[0xFF * (value.sign > 0)] * (_TAGGED_INTERVAL.size - 1))),
         Inet: lambda value: bytes((INET_TAG, value.size, *value.network, value.bits, *value.address)),
+        Embedding: lambda value: encode_value(value.order),
         Jsonb: lambda value: _JSONB + value.order,
         Record: lambda value: encode_value(value.values),
         Range: lambda value: bytes((RANGE_TAG,)) + (value.low + value.high or b"\0"),

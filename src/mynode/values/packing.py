@@ -20,6 +20,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 20   | CITEXT      | its text in UTF-8                                                           |
 | 21   | collated    | the rules of its collation, a NUL, and its text in UTF-8                    |
 | 22   | pg_lsn, ltree | `L` or `T`, and its text in UTF-8                                         |
+| 40-42 | vector, halfvec, sparsevec | see `embeddings.classes`                                    |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -71,6 +72,8 @@ from mynode.values.datetimes import (
     with_offset,
 )
 from mynode.values.documents import Json, Jsonb
+from mynode.values.embeddings.classes import BY_CODE as EMBEDDINGS
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import (
     InfiniteDate,
@@ -111,7 +114,7 @@ SORTED_TEXT_CODE: Final = 22
 _INFINITE_TYPES: Final = (InfiniteDate, InfiniteTimestamp, InfiniteInterval)
 EXTENSION_TYPES: Final = frozenset(
     (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, *_INFINITE_TYPES)
-)
+).union(EMBEDDINGS.values())
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
 _extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = partial(tuple.__new__, msgpack.ExtType)
@@ -178,6 +181,8 @@ def pack_value(value: object) -> msgpack.ExtType | str:
             return msgpack.ExtType(RANGE_CODE, pack(_range_fields(value) if value.low else ()))
         case Multirange():
             return msgpack.ExtType(MULTIRANGE_CODE, pack(list(map(_range_fields, value.parts))))
+        case Embedding():
+            return _extension((value.code, value.data))
         case SortedText():
             return msgpack.ExtType(SORTED_TEXT_CODE, pack_sorted(value))
         case Collated():
@@ -312,6 +317,11 @@ def unpack_value(code: int, data: bytes) -> Value:
     if code == COLLATED_CODE:
         rules, text = data.decode().split("\0")
         return extended_types.collator(rules)(text)
+    if code in EMBEDDINGS:
+        try:
+            return EMBEDDINGS[code].checked(data)
+        except MyNodeError as error:
+            raise ValueError(error.message) from None
     if code == INET_CODE and data:
         return Inet.of(data[1:], data[0])
     try:
@@ -356,4 +366,4 @@ def unpack_stored(code: int, data: bytes) -> Value:
         return msgspec.convert(data, uuid.UUID)
     if code == JSONB_CODE and len(data) <= LONG_BYTES:
         return Jsonb(data.decode())
-    return unpack_value(code, data)
+    return EMBEDDINGS[code](data) if code in EMBEDDINGS else unpack_value(code, data)

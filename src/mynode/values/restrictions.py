@@ -16,6 +16,7 @@ from __future__ import annotations
 from collections.abc import Callable
 from decimal import ROUND_HALF_UP, Decimal
 from functools import partial
+from operator import methodcaller
 from typing import TypeAlias
 
 from mynode.base.sql_errors import NumericOutOfRangeError, StringTooLongError
@@ -29,6 +30,7 @@ from mynode.values.portions import strip
 from mynode.values.text import text_parser
 from mynode.values.types import (
     BPCHAR,
+    EMBEDDINGS,
     INTERVAL,
     NUMERIC,
     TEXTS,
@@ -69,6 +71,8 @@ def restriction(target: SqlType, *, explicit: bool) -> Restrict | None:
         return _text_restriction(_cut if explicit else _text, target)
     if target.category is Category.BITS:
         return partial(restricted_bits, length=target.modifiers[0], varies=target.base is VARBIT, explicit=explicit)
+    if target.base in EMBEDDINGS:
+        return methodcaller("restricted", target.modifiers[0])
     if target.base is INTERVAL:
         fields, digits = target.modifiers
         return partial(restricted_interval, fields=fields, digits=digits)

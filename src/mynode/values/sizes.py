@@ -11,6 +11,7 @@ from msgspec.msgpack import Ext
 from mynode.base.limits import LONG_BYTES
 from mynode.values.citext import Citext, Collated
 from mynode.values.documents import Json, Jsonb
+from mynode.values.embeddings.classes import CLASSES
 from mynode.values.ranges import Multirange
 from mynode.values.records import Record
 from mynode.values.types import Row
@@ -20,7 +21,7 @@ _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
 _RANGE_BYTES: Final = 250
 _OF_ANY_SIZE: Final = frozenset(
-    (str, bytes, Decimal, Citext, Collated, Json, Jsonb, Record, Multirange, tuple, list, Ext)
+    (str, bytes, Decimal, Citext, Collated, Json, Jsonb, Record, Multirange, tuple, list, Ext, *CLASSES)
 )
 
 

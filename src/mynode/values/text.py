@@ -34,6 +34,7 @@ from mynode.values.citext import Citext
 from mynode.values.datetime_texts import parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz
 from mynode.values.datetimes import format_datetime, format_time
 from mynode.values.documents import Json, Jsonb
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
 from mynode.values.interval_texts import format_interval, parse_interval
 from mynode.values.intervals import Interval
@@ -90,6 +91,7 @@ from mynode.values.types import (
     Value,
     is_extended_type,
 )
+lazy from mynode.values.embeddings import forms as embedding_forms
 lazy from mynode.values.extended import api as extended_types
 
 _INTEGER_FORM: Final = re.compile(f"[+-]?{DIGITS}")
@@ -178,7 +180,7 @@ def parse_text(text: str, target: SqlType, now: datetime | None = None) -> Value
         if target.element is None and target.base.collation is not None:
             return extended_types.collator(target.base.collation.rules)(text)
         if target.element is None and is_extended_type(target):
-            if (extended := extended_types.PARSERS[target](text)) is None:
+            if (extended := extended_types.PARSERS[target.base](text)) is None:
                 raise _bad_text(text, target)
             return extended
         if target is RECORD:
@@ -317,6 +319,7 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (Record, lambda value: format_record(value, format_text)),
         (Range | Multirange, lambda value: format_range(value, format_text)),
         (tuple, _array_text),
+        (Embedding, embedding_forms.text_of),
     ]
     found = next((write for kinds, write in writers if issubclass(kind, kinds)), None)
     return found or unreachable(f"no text form of {kind.__name__}")

@@ -35,6 +35,7 @@
 | PG_LSN, LTREE | SortedText              | pg_lsn, ltree                        |                                     |
 | XID8        | int, 63 bits, no sign     | xid8                                 |                                     |
 | MACADDR8 …  | str, in canonical form    | macaddr8, pg_snapshot, lquery …      |                                     |
+| VECTOR …    | see `embeddings`          | vector, halfvec, sparsevec           | with (dimensions)                   |
 | CITEXT      | Citext                    | citext                               |                                     |
 | REFCURSOR   | str, a cursor's name      | refcursor                            |                                     |
 | CHAR_BYTE   | str of one character      | "char"                               | only in double quotes               |
@@ -78,6 +79,8 @@ from mynode.base.sql_errors import (
 from mynode.values.citext import Citext
 from mynode.values.datetimes import ZonedTime
 from mynode.values.documents import Json, Jsonb
+from mynode.values.embeddings.classes import BY_NAME as EMBEDDING_CLASSES
+from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import (
     InfiniteDate,
@@ -118,6 +121,7 @@ Value: TypeAlias = (
     | uuid.UUID
     | Inet
     | Citext
+    | Embedding
     | Json
     | ObjectId
     | Record
@@ -363,6 +367,12 @@ REGCONFIG: Final = SqlType("regconfig", 3734, 3735, 4)
 REGDICTIONARY: Final = SqlType("regdictionary", 3769, 3770, 4)
 CITEXT: Final = SqlType("citext", 16_300, 16_301)
 HSTORE: Final = SqlType("hstore", 16_302, 16_303)
+VECTOR: Final = SqlType("vector", 16_200, 16_201)
+HALFVEC: Final = SqlType("halfvec", 16_202, 16_203)
+SPARSEVEC: Final = SqlType("sparsevec", 16_204, 16_205)
+DENSE_EMBEDDINGS: Final = (VECTOR, HALFVEC)
+EMBEDDINGS: Final = (*DENSE_EMBEDDINGS, SPARSEVEC)
+"""The types of pgvector. Each has an implicit cast to the later ones."""
 LTREE: Final = SqlType("ltree", 16_340, 16_341)
 LQUERY: Final = SqlType("lquery", 16_342, 16_343)
 LTXTQUERY: Final = SqlType("ltxtquery", 16_344, 16_345)
@@ -427,6 +437,7 @@ TYPES_OF_EXTENSIONS: Final[dict[str, tuple[SqlType, ...]]] = {
     "citext": (CITEXT,),
     "hstore": (HSTORE,),
     "ltree": (LTREE, LQUERY, LTXTQUERY),
+    "vector": EMBEDDINGS,
 }
 """The types that each extension adds. Their oids are fixed, but clients look them up."""
 EXTENSION_TYPES: Final = {type_.name: type_ for types in TYPES_OF_EXTENSIONS.values() for type_ in types}
@@ -610,8 +621,24 @@ def type_from_text(text: str) -> SqlType | None:
         return None
     name, arguments, zone, brackets = form.groups()
     numbers = tuple(map(int, arguments.split(","))) if arguments else ()
-    type_ = type_named(name + (zone or ""), numbers) or EXTENSION_TYPES.get(name.lower())
+    type_ = type_named(name + (zone or ""), numbers)
+    if type_ is None and (added := EXTENSION_TYPES.get(name.lower())) is not None:
+        type_ = with_arguments(added, numbers)
     return type_ if type_ is None or not brackets else array_of(type_)
+
+
+def with_arguments(type_: SqlType, arguments: tuple[int, ...]) -> SqlType:
+    """A type that is not built in, with the numbers after its name. Raises the errors of `type_named`."""
+    if not arguments:
+        return type_
+    if type_ not in EMBEDDINGS:
+        raise SqlSyntaxError(f'type modifier is not allowed for type "{type_}"')
+    if len(arguments) > 1:
+        raise InvalidParameterValueError("invalid type modifier")
+    if not 1 <= arguments[0] <= (most := EMBEDDING_CLASSES[type_.name].most_dimensions):
+        rule = "must be at least 1" if arguments[0] < 1 else f"cannot exceed {most}"
+        raise InvalidParameterValueError(f"dimensions for type {type_} {rule}")
+    return _modified(type_, f"{type_}({arguments[0]})", arguments)
 
 
 def _numeric(arguments: tuple[int, ...]) -> SqlType:
@@ -927,6 +954,7 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     uuid.UUID: UUID,
     Inet: INET,
     Citext: CITEXT,
+    **{EMBEDDING_CLASSES[each.name]: each for each in EMBEDDINGS},
     Json: JSON,
     Jsonb: JSONB,
 }

@@ -8,10 +8,10 @@ from mynode.base.errors import InvariantViolation
 from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.database_copy import copy_database
+from mynode.relation.database_copy import _is_copied, copy_database
 from mynode.relation.database_names import database_ids
 from mynode.relation.index_check import check_indexes
-from mynode.relation.keys import database_range
+from mynode.relation.keys import RecordKind, database_range
 from tests.support.sql_sessions import SessionDatabase
 
 EVERYTHING = (
@@ -37,6 +37,7 @@ INSERT INTO store.item (name, mood, stock, tags, during)
 CREATE VIEW fine AS SELECT name FROM store.item WHERE mood = 'fine'
 CREATE MATERIALIZED VIEW counted AS SELECT count(*) FROM sale
 CREATE POLICY own ON store.item USING (stock > 3)
+CREATE PUBLICATION items FOR TABLE store.item
 ALTER DEFAULT PRIVILEGES GRANT SELECT ON TABLES TO PUBLIC
 SELECT lo_from_bytea(77, 'large')
 ANALYZE
@@ -115,9 +116,16 @@ def test_a_copy_has_everything_and_shares_nothing(cluster, name):
         session.execute("DELETE FROM store.item WHERE tags @> '{cold}'")
         assert session.execute("SELECT * FROM sale ORDER BY 1") == [(1, 10), (3, 12)]
         assert session.execute("SELECT name::text, count, lo_get(77) FROM fine, counted") == [("Tea", 2, b"large")]
+        assert session.execute("SELECT tablename FROM pg_publication_tables") == [("item",)]
         session.execute("SELECT lo_unlink(77)")
         session.execute("TRUNCATE store.item RESTART IDENTITY CASCADE")
         session.execute("DROP TYPE mood CASCADE")
+
+
+@pytest.mark.parametrize("kind", [each for each in RecordKind if each not in (RecordKind.RELATION, RecordKind.ROUTINE)])
+def test_each_kind_of_record_is_either_copied_or_left(kind):
+    is_of_database = kind in (RecordKind.ADDITIONS, RecordKind.PUBLICATIONS, RecordKind.SCHEMA)
+    assert _is_copied(kind, b"name", b"") is is_of_database
 
 
 def test_a_record_of_an_unknown_kind_is_not_passed_over(cluster):

@@ -40,6 +40,7 @@ from mynode.base.errors import CorruptionError, ReserveError, ScatteredWritesErr
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import COLLECT_STEP_LEAVES, KIB, MAX_RESERVE_BYTES, MIB, MIN_LOG_MARGIN_BYTES
 from mynode.machine.demands import MOST_COPIED_BYTES, Demand, Purpose, copied_bytes, unfolded_bytes
+from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES
 
@@ -428,6 +429,7 @@ class DiskSpace:
     def drop_cache(self) -> None:
         """See `PageEngine.drop_cache`. Only this object knows the engine after a snapshot has replaced it."""
         self.engine.drop_cache()
+        COLUMN_CACHE.clear()  # Lasting columns outlive the nodes of the tree.
 
     # --- for the checkpointer -----------------------------------------------------------------------------------------
 

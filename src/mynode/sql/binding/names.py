@@ -76,6 +76,7 @@ from mynode.values.types import (
     is_stored,
     is_user_defined,
     type_named,
+    with_arguments,
 )
 lazy from mynode.sql.collations import api as collations
 
@@ -666,7 +667,9 @@ def resolve_type(name: ast.TypeName) -> SqlType:
     try:
         own = _user_type(name)
         found = (_row_type(name) or extension_type(name)) if own is None else own.type
-        if found is not None and name.arguments:
+        if found is not None and own is None and not found.fields:
+            found = with_arguments(found, name.arguments)
+        elif found is not None and name.arguments:
             raise SqlSyntaxError(f'type modifier is not allowed for type "{name.name}"')
         if found is None and name.schema is None and relation_of_type(name) is None:
             found = type_named(name.name.upper(), name.arguments) or STAND_INS.get(name.name)

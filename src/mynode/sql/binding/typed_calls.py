@@ -46,6 +46,7 @@ from mynode.values.types import (
     BOOLEAN,
     BPCHAR,
     CITEXT,
+    DENSE_EMBEDDINGS,
     HSTORE,
     INET,
     INTEGER,
@@ -96,7 +97,7 @@ _KEEPING_ELEMENTS: Final = frozenset(
         "unnest",
     )
 )
-_CONCATENATED: Final = frozenset((BIT, VARBIT, JSONB, HSTORE, TSVECTOR, TSQUERY))
+_CONCATENATED: Final = frozenset((BIT, VARBIT, JSONB, HSTORE, TSVECTOR, TSQUERY, *DENSE_EMBEDDINGS))
 _AS_ROUTINE: Final = (
     Routine(id=NO_ID, schema=INTERNAL, name="", kind="function", parameters=(), result=VOID.oid),
     ast.FunctionCall("", (), False, False, None, (), 0),

@@ -111,6 +111,9 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     if isinstance(index, Index) and index.included:
         text += f" INCLUDE ({_names(table, index.included)})"
     text += _nulls(index)
+    if isinstance(index, Index) and index.options:
+        options = ("{}='{}'".format(*each.split("=")) for each in index.options)
+        text += f" WITH ({', '.join(options)})"
     condition = index_condition(table, index, pretty=pretty)
     return text if condition is None else f"{text} WHERE {condition}"
 

@@ -92,6 +92,8 @@ class CatalogFacts:
 
     def format_type(self, oid: int, modifier: int | None) -> str:
         known = type_of_oid(oid)
+        if known is not None and extension_of(known):
+            return format_type(oid, modifier)
         return self.name_of(REGTYPE, oid) or (built_in_prefix(known) if known else "") + format_type(oid, modifier)
 
     def find(self, kind: SqlType, schema: str | None, name: str) -> int | None:

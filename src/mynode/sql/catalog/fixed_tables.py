@@ -9,7 +9,7 @@ from typing import Final
 from mynode.base.pausing import pause_if_due
 from mynode.sql.catalog.access_tables import access_list
 from mynode.sql.catalog.filling import Filling, always
-from mynode.sql.catalog.index_methods import CLASSES, METHODS, OperatorClass, inverted_class
+from mynode.sql.catalog.index_methods import CLASSES, METHODS, VECTOR_METHODS, OperatorClass, inverted_class
 from mynode.sql.catalog.objects import FIRST_DATABASE_OID, SYSTEM_SCHEMAS, CatalogObjects
 from mynode.sql.catalog.owners import checksum_oids
 from mynode.sql.catalog.row_types import no_row_types, table_type_rows
@@ -131,6 +131,14 @@ def _inverted_classes(objects: CatalogObjects) -> Iterator[tuple[OperatorClass, 
             yield each, (METHODS[each.method], _CATALOG, OWNER)
         elif (extension := objects.catalog.additions.extension(each.extension)) is not None:
             yield each, (METHODS[each.method], objects.schemas[extension.schema], OWNER)
+
+
+def _access_methods(objects: CatalogObjects) -> Iterator[Row]:
+    yield HEAP, "heap", ObjectId(3, "heap_tableam_handler"), "t"
+    for oid, (name, handler) in enumerate(_HANDLERS.items(), _FIRST_HANDLER):
+        yield METHODS[name], name, ObjectId(oid, f"{handler}handler"), "i"
+    for name, oid in VECTOR_METHODS.items() if objects.catalog.additions.extension("vector") else ():
+        yield oid, name, ObjectId(oid + len(VECTOR_METHODS), f"{name}handler"), "i"
 
 
 def _operator_classes(objects: CatalogObjects) -> Iterator[Row]:
@@ -282,16 +290,7 @@ FIXED_TABLES: Final[Mapping[str, Filling]] = {
         "oid oprname oprnamespace oprowner oprkind oprleft oprright oprresult", _operators
     ),
     "pg_catalog.pg_cast": Filling("oid castsource casttarget castcontext castmethod", _casts),
-    "pg_catalog.pg_am": Filling(
-        "oid amname amhandler amtype",
-        always(
-            (HEAP, "heap", ObjectId(3, "heap_tableam_handler"), "t"),
-            *(
-                (METHODS[name], name, ObjectId(oid, f"{handler}handler"), "i")
-                for oid, (name, handler) in enumerate(_HANDLERS.items(), _FIRST_HANDLER)
-            ),
-        ),
-    ),
+    "pg_catalog.pg_am": Filling("oid amname amhandler amtype", _access_methods),
     "pg_catalog.pg_opclass": Filling(
         "oid opcname opcfamily opcintype opcdefault opcmethod opcnamespace opcowner",
         _operator_classes,

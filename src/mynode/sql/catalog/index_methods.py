@@ -1,23 +1,29 @@
 """The methods of CREATE INDEX ... USING, and their operator classes. The oids of built-in ones are PostgreSQL's.
 
 There are only two kinds of index. An index is inverted (`sql.inverted`) if its method is `gin`, or if it is `gist` and
-has a column with one of the classes below. Every other index is ordered, whatever its method is called.
+has a column with one of the classes below. Every other index is ordered, whatever its method is called. Those of
+pgvector are inverted indexes whose values have no terms, and so have no entries.
 """
 
 from __future__ import annotations
 
 from collections.abc import Sequence
+from itertools import product
 from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.values.types import (
     ANY_ARRAY,
+    BIT,
     CITEXT,
+    DENSE_EMBEDDINGS,
     HSTORE,
     JSONB,
+    SPARSEVEC,
     TEXT,
     TSVECTOR,
     VARCHAR,
+    VECTOR,
     SqlType,
     has_rows,
     is_comparable,
@@ -26,6 +32,9 @@ from mynode.values.types import (
 
 METHODS: Final = {"btree": 403, "hash": 405, "gist": 783, "gin": 2742, "brin": 3580, "spgist": 4000}
 """The oids in `pg_am`."""
+VECTOR_METHODS: Final = {"hnsw": 16_220, "ivfflat": 16_221}
+"""Those of the extension `vector`."""
+METHODS.update(VECTOR_METHODS)
 
 
 class OperatorClass(Frozen):
@@ -51,6 +60,14 @@ class OperatorClass(Frozen):
         return type_.base is self.type or (self.type is TEXT and uncollated(type_).base in (TEXT, VARCHAR, CITEXT))
 
 
+_OF_VECTORS: Final = (
+    *product(VECTOR_METHODS, DENSE_EMBEDDINGS, ("l2", "ip", "cosine")),
+    *(("hnsw", type_, "l1") for type_ in DENSE_EMBEDDINGS),
+    *(("hnsw", SPARSEVEC, kind) for kind in ("l2", "ip", "cosine", "l1")),
+    *((method, BIT, "hamming") for method in VECTOR_METHODS),
+    ("hnsw", BIT, "jaccard"),
+)
+"""The method, type and distance of each class of pgvector. Only the first class of `ivfflat` is a default."""
 CLASSES: Final = (
     OperatorClass(10064, "array_ops", "gin", ANY_ARRAY, "elements"),
     OperatorClass(10090, "jsonb_ops", "gin", JSONB, "documents"),
@@ -61,6 +78,11 @@ CLASSES: Final = (
     OperatorClass(16321, "gist_trgm_ops", "gist", TEXT, "trigrams", False, "pg_trgm"),
     OperatorClass(16322, "gin_hstore_ops", "gin", HSTORE, "hstore", extension="hstore"),
     OperatorClass(16323, "gist_hstore_ops", "gist", HSTORE, "hstore", extension="hstore"),
+    *(
+        OperatorClass(oid, f"{type_}_{kind}_ops", method, type_, "none", each == ("ivfflat", VECTOR, "l2"), "vector")
+        for oid, each in enumerate(_OF_VECTORS, 16_230)
+        for method, type_, kind in [each]
+    ),
 )
 
 

@@ -94,7 +94,7 @@ def _classes(objects: CatalogObjects) -> Iterator[Row]:
             table.replica_identity if table else "n",
             *((table.has_row_security, table.forces_row_security) if table else (False, False)),
             None if isinstance(of, SystemTable) or kind == "i" else access_list(of, objects),
-            (of.options or None) if isinstance(of, View) else None,
+            (own.options or None) if isinstance(own := relation.index or of, (View, Index)) else None,
             types[relation.oid].oid if relation.oid in types else relation.type,
         )
 

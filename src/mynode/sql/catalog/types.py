@@ -89,6 +89,9 @@ xid8 5069 v d p xid8in 5070 xid8out 5081 xid8recv 5082 xid8send 5083
 ltree 16340 r i x ltree_in 16346 ltree_out 16347 ltree_recv 16348 ltree_send 16349
 lquery 16342 r i x lquery_in 16350 lquery_out 16351 lquery_recv 16352 lquery_send 16353
 ltxtquery 16344 r i x ltxtq_in 16354 ltxtq_out 16355 ltxtq_recv 16356 ltxtq_send 16357
+vector 16200 r i e vector_in 16206 vector_out 16207 vector_recv 16208 vector_send 16209
+halfvec 16202 r i e halfvec_in 16210 halfvec_out 16211 halfvec_recv 16212 halfvec_send 16213
+sparsevec 16204 r i e sparsevec_in 16214 sparsevec_out 16215 sparsevec_recv 16216 sparsevec_send 16217
 citext 16300 r i x citextin 16310 citextout 16311 citextrecv 16312 citextsend 16313
 hstore 16302 r i x hstore_in 16314 hstore_out 16315 hstore_recv 16316 hstore_send 16317
 """
@@ -330,7 +333,7 @@ def format_type(oid: int, modifier: int | None) -> str:
     if type_.element is not None:
         return f"{format_type(type_.element.oid, modifier)}[]"
     if (extension := extension_of(type_)) is not None:
-        return schema_prefix(extension) + type_.name
+        return schema_prefix(extension) + type_.name + ("" if modifier is None or modifier < 0 else f"({modifier})")
     name = "character" if type_ is BPCHAR and modifier != -1 else type_.name
     if modifier is None or modifier < 0:
         return name if modifier == -1 else str(type_)

@@ -22,6 +22,7 @@ AVAILABLE: Final = {
     "plpgsql": ("1.0", "PL/pgSQL procedural language"),
     "unaccent": ("1.1", "text search dictionary that removes accents"),
     "uuid-ossp": ("1.1", "generate universally unique identifiers (UUIDs)"),
+    "vector": ("0.8.1", "vector data type and ivfflat and hnsw access methods"),
 }
 """The version and the comment that each has in PostgreSQL 18."""
 

@@ -17,7 +17,17 @@ from mynode.relation.names import search_path
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.inet import MACADDR8_FUNCTIONS
 from mynode.sql.syntax.keywords import quoted
-lazy from mynode.sql.extensions import citext, digests, hstore, ltree, similar_words, trigrams, unaccent, uuids
+lazy from mynode.sql.extensions import (
+    citext,
+    digests,
+    hstore,
+    ltree,
+    pgvector,
+    similar_words,
+    trigrams,
+    unaccent,
+    uuids,
+)
 lazy from mynode.sql.functions import log_positions
 lazy from mynode.sql.information import functions as information
 lazy from mynode.sql.replication import functions as replication
@@ -65,6 +75,7 @@ def _by_owner() -> Mapping[str | None, Sequence[Function]]:
         "pgcrypto": digests.FUNCTIONS,
         "unaccent": unaccent.FUNCTIONS,
         "uuid-ossp": uuids.FUNCTIONS,
+        "vector": pgvector.FUNCTIONS,
     }
 
 

@@ -100,6 +100,7 @@ from mynode.values.types import (
     BIGINT,
     BOOLEAN,
     CITEXT,
+    DENSE_EMBEDDINGS,
     FLOAT,
     INTEGER,
     JSONB,
@@ -123,6 +124,7 @@ from mynode.values.types import (
     is_later_name,
     range_within,
 )
+lazy from mynode.sql.extensions import api as extension_members
 lazy from mynode.sql.routines import api as routines
 
 
@@ -319,6 +321,8 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return ranges.aggregate_of(name, given, single)
         if name == "array_agg" and given.element is None:
             return array_agg_of(given)
+    if name in ("avg", "sum") and given is not None and given in DENSE_EMBEDDINGS and len(arguments) == 1:
+        return extension_members.vector_aggregate(name, given)
     if name in ("min", "max") and given is not None and (given.labels or _is_own_structure(given)):
         return extreme_of(name, given)
     if name in ("min", "max") and given is not None and (is_folded(given) or given in (XID8, MACADDR8)):

@@ -56,7 +56,7 @@ _ELEMENTS: Final = Terms(
     },
 )
 _WHOLE_VALUES: Final = Terms(lambda value: (encode_value(value),), dict.fromkeys((("=", 0), ("=", 1)), _equals))
-_HERE: Final = {"elements": _ELEMENTS, "documents": DOCUMENTS, "paths": PATHS}
+_HERE: Final = {"elements": _ELEMENTS, "documents": DOCUMENTS, "paths": PATHS, "none": Terms(lambda _: (), {})}
 
 
 def classes_of(table: Table, index: Index) -> list[Terms]:

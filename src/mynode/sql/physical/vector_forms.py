@@ -3,10 +3,12 @@
 A part reaches down as far as `has_vector_form`. It is chosen if
 
 - it may read more than `LARGE_ROWS` rows of a table, or fetch so many through an index that a scan could be faster,
+  or it scans embeddings, of which even a hundred take longer to decode than vectors take to begin,
 - it filters, joins, groups or sorts them, or needs only a third of their columns: turning vectors into rows takes time,
 - all its rows will be read, because a batch is much more than a LIMIT may need,
 - it calls nothing whose order of calls could matter,
-- it does not depend on an outer row, unless it only aggregates a whole table, as for each month of a report.
+- it does not depend on an outer row, unless it only aggregates a whole table, as for each month of a report, or
+  sorts by embeddings.
 
 The choice rests on estimates alone. A statement with parameters has a plan for each size of its ranges.
 """
@@ -30,7 +32,7 @@ from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
 from mynode.sql.plan.parts import expressions, inputs, is_repeated, looked_up, nodes
 from mynode.values.compare import has_equal_forms
-from mynode.values.types import NUMERIC, has_object_ids, has_rows
+from mynode.values.types import EMBEDDINGS, NUMERIC, has_object_ids, has_rows
 
 LARGE_ROWS = plan.UNKNOWN_ROWS
 """A scan of more rows than this is worth numpy's memory and its time to begin. Tests lower it."""
@@ -65,17 +67,27 @@ def begins_part(node: plan.QueryNode, *, is_read_whole: bool) -> bool:
     if not (sources := list(filter(_is_large_source, part)) or _fetching(node)):
         return False
     has_work = any(map(_has_work, part)) or all(map(_uses_few_columns, sources))
-    return has_work and (not is_repeated(node) or _aggregates_table(node)) and not computes_volatile(node)
+    may_repeat = _aggregates_table(node) or (isinstance(node, plan.Sort) and all(map(_scans_embeddings, sources)))
+    return has_work and (may_repeat or not is_repeated(node)) and not computes_volatile(node)
 
 
 def _is_large_source(node: plan.QueryNode) -> bool:
     """Whether the node reads many rows of a table, or finds as many by look-ups."""
     match node:
+        case plan.PathScan() if _scans_embeddings(node):
+            return True
         case plan.PathScan() if node.table_rows > LARGE_ROWS and has_vector_form(node):
             return isinstance(node.access, plan.FullScan) or estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
         case plan.LookupJoin() if (node.rows or 0) > LARGE_ROWS:
             return (lookup := lookup_of(node)) is not None and lookup.scan.table_rows > LARGE_ROWS
     return False
+
+
+def _scans_embeddings(node: plan.QueryNode) -> bool:
+    if not (isinstance(node, plan.PathScan) and isinstance(node.access, plan.FullScan)):
+        return False
+    used = (each for ordinal, each in enumerate(node.table_columns) if ordinal not in node.unused)
+    return any(each.type in EMBEDDINGS for each in used) and has_vector_form(node)
 
 
 def _uses_few_columns(node: plan.QueryNode) -> bool:
@@ -84,7 +96,9 @@ def _uses_few_columns(node: plan.QueryNode) -> bool:
 
 def _sorts_vectors(node: plan.Sort) -> bool:
     """A large sort can top a part. But the first few of many different texts are found faster among rows."""
-    is_large = estimated_rows(node.input) * _ESTIMATE_ERROR > LARGE_ROWS
+    is_large = (
+        any(map(_scans_embeddings, _part(node.input))) or estimated_rows(node.input) * _ESTIMATE_ERROR > LARGE_ROWS
+    )
     return is_large and (node.first is None or kind_of(node.keys[0].value.type) is not None)
 
 

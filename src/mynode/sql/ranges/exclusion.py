@@ -32,7 +32,7 @@ def exclusion_index(
 ) -> Index:
     """The index of the constraint. Without a name, it gets a default name. Raises `SqlError`."""
     written, position = constraint.index, constraint.position
-    if written.method in ("gin", "brin"):
+    if written.method in ("gin", "brin", "hnsw", "ivfflat"):
         raise FeatureNotSupportedError(f'access method "{written.method}" does not support exclusion constraints')
     draft = index_draft(written, table, tables)
     draft = replace(

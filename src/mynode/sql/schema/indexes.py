@@ -32,7 +32,7 @@ from mynode.sql import plan
 from mynode.sql.binding import bound_trees
 from mynode.sql.binding.coercion import as_column
 from mynode.sql.binding.collating import check_decided, in_order
-from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, column_names
+from mynode.sql.binding.index_expressions import bind_index_condition, bind_index_expression, bound_index, column_names
 from mynode.sql.binding.names import TableNames, current_catalog, shown
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.functions.volatility import converts_times, is_immutable
@@ -92,7 +92,7 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
             statement.where, _MUTABLE_CONDITION, lambda node: bind_index_condition(node, table, row), table
         )
     draft = Index(NO_ID, "", columns, statement.unique, condition=condition, included=included, method=statement.method)
-    draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique)
+    draft = replace(draft, nulls_are_equal=statement.nulls_are_equal and statement.unique, options=statement.options)
     if any(classes := tuple(column.operator_class for column in statement.columns)):
         draft = replace(draft, classes=classes)
     if any(Use(OWN) in uses_in(text) for text in draft.expressions):
@@ -101,6 +101,8 @@ def index_draft(statement: ast.CreateIndex, table: Table, tables: TableNames) ->
         draft = routines.with_copies(draft, tables.catalog)
     if draft.expressions and tables.catalog.additions:
         draft = extensions.with_copies(table, draft, tables.catalog.additions)
+        contents = bound_index(table, draft, row)
+        extensions.check_reproducible(filter(None, (*contents.keys, contents.condition)))
     draft = operator_classes.with_checked_classes(table, draft, tables.catalog.additions)
     if draft.is_inverted and any(column.descending or column.nulls_first for column in columns):
         raise FeatureNotSupportedError(f'access method "{draft.method}" does not support ASC/DESC options')

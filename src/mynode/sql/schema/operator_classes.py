@@ -9,14 +9,17 @@ from typing import Final
 from mynode.base.sql_errors import DatatypeMismatchError, UndefinedObjectError
 from mynode.relation.extensions import Additions
 from mynode.relation.schema import Index, Table
-from mynode.sql.binding.index_expressions import column_types
-from mynode.sql.catalog.index_methods import CLASSES, OperatorClass, inverted_classes
+from mynode.sql.binding.index_expressions import bound_index, column_types
+from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.whole_types import whole_type
+from mynode.sql.catalog.index_methods import CLASSES, VECTOR_METHODS, OperatorClass, inverted_classes
 from mynode.values.types import CIDR, INET, LTREE, TEXTS, TSQUERY, SqlType, has_rows, is_comparable
+lazy from mynode.sql.extensions import api as extensions
 
 _OF_VALUES: Final = re.compile(
     "(?:array|bool|bpchar|bytea|char|citext|date|enum|float[48]|inet|int[248]|interval|jsonb|name|numeric|oid|range|"
     "text|time|timestamp|timestamptz|timetz|tsquery|tsvector|uuid|varchar|multirange|gist__?[a-z0-9]+|btree_hstore|hash_hstore|"
-    "ltree|hash_ltree|macaddr8?|pg_lsn|xid8)"
+    "vector|halfvec|sparsevec|ltree|hash_ltree|macaddr8?|pg_lsn|xid8)"
     "(?:_pattern|_minmax|_minmax_multi|_bloom|_inclusion)?_ops"
 )
 """The classes that index whole values. They have no effect, because each type has only one order here."""
@@ -24,6 +27,10 @@ _OF_VALUES: Final = re.compile(
 
 def with_checked_classes(table: Table, index: Index, additions: Additions) -> Index:
     """The index, marked as inverted if it is. Raises `UndefinedObjectError` or `DatatypeMismatchError`."""
+    if index.method in VECTOR_METHODS and additions.extension("vector") is None:
+        raise UndefinedObjectError(
+            f'access method "{index.method}" does not exist', hint="Run CREATE EXTENSION vector."
+        )
     types = column_types(table, index)
     found = inverted_classes(index.method, types, index.classes)
     for type_, declared, known in zip(types, index.classes or [None] * len(types), found, strict=True):
@@ -31,6 +38,9 @@ def with_checked_classes(table: Table, index: Index, additions: Additions) -> In
             _check_whole_values(index.method, type_, declared, additions)
     if index.is_exclusion:
         return index
+    if index.method in VECTOR_METHODS:
+        key = bound_index(table, index, ColumnIds().of_table(table, table.name)).keys[0]
+        extensions.check_vector_index(index, whole_type(key).plain)
     first = next((ordinal for ordinal, type_ in enumerate(types) if type_.subtype is not None), None)
     if first is not None and index.method in ("gist", "spgist") and not any(found):
         return replace(index, is_inverted=True, operators=(*["="] * first, "&&", *[""] * (len(types) - first - 1)))
@@ -51,11 +61,16 @@ def _is_installed(known: OperatorClass, additions: Additions) -> bool:
 def _check_whole_values(method: str, type_: SqlType, declared: str | None, additions: Additions) -> None:
     if any((each.name, each.method) == (declared, method) and _is_installed(each, additions) for each in CLASSES):
         raise DatatypeMismatchError(f'operator class "{declared}" does not accept data type {type_.base}')
-    if declared is not None and not _OF_VALUES.fullmatch(declared):
+    if declared is not None and (method in VECTOR_METHODS or not _OF_VALUES.fullmatch(declared)):
         owner = next((each.extension for each in CLASSES if (each.name, each.method) == (declared, method)), None)
         raise UndefinedObjectError(
             f'operator class "{declared}" does not exist for access method "{method}"',
             hint=owner and f"Run CREATE EXTENSION {owner}.",
+        )
+    if method in VECTOR_METHODS:
+        raise UndefinedObjectError(
+            f'data type {type_.base} has no default operator class for access method "{method}"',
+            hint="You must specify an operator class for the index, such as vector_cosine_ops.",
         )
     if method not in ("gin", "gist") or (
         method == "gist"

@@ -11,6 +11,8 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import InvalidNameError
 from mynode.values.citext import Citext
 from mynode.values.documents import Json, Jsonb
+from mynode.values.embeddings import forms as embeddings
+from mynode.values.embeddings.classes import BY_NAME
 from mynode.values.extended import hstore, ltree, snapshots, tsquery, tsvector
 from mynode.values.extended.collations import collator as collator
 from mynode.values.extended.reader import Reader
@@ -18,6 +20,7 @@ from mynode.values.inet import parse_macaddr8
 from mynode.values.sorted_texts import lsn_of, number_of_lsn
 from mynode.values.types import (
     CITEXT,
+    EMBEDDINGS,
     HSTORE,
     JSON,
     JSONB,
@@ -55,6 +58,7 @@ PARSERS: Final[dict[SqlType, Callable[[str], Value]]] = {
     TSQUERY: lambda text: tsquery.written(tsquery.parse(text)),
     HSTORE: lambda text: hstore.written(hstore.parse(text)),
     CITEXT: Citext.of,
+    **{each: partial(embeddings.parse, BY_NAME[each.name]) for each in EMBEDDINGS},
     MACADDR8: parse_macaddr8,
     PG_LSN: snapshots.parse_lsn,
     XID8: snapshots.parse_xid8,
@@ -92,6 +96,7 @@ BINARY: Final[dict[SqlType, tuple[Callable[[Any], bytes], Callable[[bytes], Valu
     TSVECTOR: (tsvector.send, tsvector.receive),
     TSQUERY: (tsquery.send, tsquery.receive),
     HSTORE: (hstore.send, hstore.receive),
+    **{each: (embeddings.send, partial(embeddings.receive, BY_NAME[each.name])) for each in EMBEDDINGS},
     MACADDR8: (lambda text: bytes.fromhex(text.replace(":", "")), lambda data: _eight_bytes(MACADDR8, data).hex(":")),
     PG_LSN: (
         lambda lsn: number_of_lsn(lsn).to_bytes(8),
@@ -103,4 +108,4 @@ BINARY: Final[dict[SqlType, tuple[Callable[[Any], bytes], Callable[[bytes], Valu
         type_: (lambda value: f"\1{value}".encode(), partial(_versioned, type_)) for type_ in (LTREE, LQUERY, LTXTQUERY)
     },
 }
-"""PostgreSQL's binary formats: from a value, and to a text. The other extended types are sent as texts."""
+"""PostgreSQL's binary formats: from a value, and to a text or an embedding. Other types are sent as texts."""

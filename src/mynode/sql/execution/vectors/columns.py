@@ -4,6 +4,7 @@
 |---|---|---|
 | `Numbers` | an integer or a float for each row | 1.50, NULL, 2.25 as 150, 0, 225 with the scale 2, and a mask |
 | `Objects` | Python values, and for each row the ordinal of its value | 'a', 'b', 'a' as 0, 1, 0 for ['a', 'b'] |
+| `Packed` | embeddings of one length as the rows of a matrix, and for each row the ordinal of its value | |
 
 Every type can be `Objects`. `Numbers` are an equivalent form for the types with a `Kind`, as long as the values fit:
 a NaN or a NUMERIC with hundreds of digits does not. Vectors never change.
@@ -29,6 +30,8 @@ from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
+from mynode.values.embeddings.classes import DenseEmbedding
+from mynode.values.embeddings.distances import DenseRows, matrix_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
 from mynode.values.intervals import MICROSECONDS_PER_DAY, Interval, of_microseconds
 from mynode.values.numeric import EXACT, scale_of
@@ -55,6 +58,7 @@ BATCH_ROWS: Final = 65_536
 
 _SAMPLED: Final = 16
 _FEW_VALUES: Final = 256
+_UNUSED: Final = 8
 _LONG_BYTES: Final = 40
 _NARROW: Final = ((2**7, np.int8), (2**15, np.int16), (2**31, np.int32))
 
@@ -221,7 +225,67 @@ class Objects:
         return found
 
 
-Vector: TypeAlias = Numbers | Objects
+@dataclass(frozen=True, slots=True, eq=False)
+class Packed:
+    """Dense embeddings of one class and length. Like `Objects.values`, the matrix can have rows that nobody uses.
+
+    Attributes:
+        matrix: floats of 32 bits. For a row with NULL, it has any embedding.
+        squares: `DenseRows.squares` of the matrix.
+        nulls: which rows have NULL; None if there are certainly none.
+    """
+
+    kind: type[DenseEmbedding]
+    matrix: Array
+    squares: Array
+    codes: Ordinals
+    nulls: Mask | None
+
+    @staticmethod
+    def of(kind: type[DenseEmbedding], matrix: Array, codes: Ordinals, nulls: Mask | None) -> Packed:
+        """One whose `squares` are computed."""
+        with np.errstate(over="ignore"):
+            return Packed(kind, matrix, DenseRows(matrix).squares(), codes, nulls)
+
+    def __len__(self) -> int:
+        return len(self.codes)
+
+    @property
+    def dimensions(self) -> int:
+        """Those of each embedding."""
+        return int(self.matrix.shape[1])
+
+    @property
+    def size_bytes(self) -> int:
+        """The memory that it takes."""
+        return int(self.matrix.nbytes + self.squares.nbytes + self.codes.nbytes)
+
+    def take(self, rows: Ordinals | slice) -> Packed:
+        """The values of these rows."""
+        nulls = None if self.nulls is None else _picked(self.nulls, rows)
+        return Packed(self.kind, self.matrix, self.squares, _picked(self.codes, rows), nulls)
+
+    def compact(self) -> Packed:
+        """The same values in little memory. A few unused rows are not worth a copy of the matrix."""
+        if len(self.matrix) <= len(self) + len(self) // _UNUSED:
+            return self
+        return Packed(self.kind, self.matrix[self.codes], self.squares[self.codes], np.arange(len(self)), self.nulls)
+
+    def are_null(self) -> Mask:
+        """Which rows have NULL."""
+        return np.zeros(len(self), bool) if self.nulls is None else self.nulls
+
+    def with_nulls(self, nulls: Mask) -> Packed:
+        """The same values, but NULL in these rows."""
+        return replace(self, nulls=either(self.nulls, nulls))
+
+    def to_list(self) -> list[Any]:
+        """The Python values."""
+        rows = zip(self.matrix[self.codes].astype(self.kind.format, copy=False), self.are_null().tolist(), strict=True)
+        return [None if is_null else self.kind(row.tobytes()) for row, is_null in rows]
+
+
+Vector: TypeAlias = Numbers | Objects | Packed
 
 
 def _array(values: Sequence[Any]) -> Array:
@@ -337,7 +401,7 @@ def as_numbers(vector: Vector, kind: Kind) -> Numbers | None:
     """The vector as `Numbers`; None if a value does not fit."""
     if isinstance(vector, Numbers):
         return vector
-    trimmed = vector.trimmed()
+    trimmed = as_objects(vector).trimmed()
     try:
         parts = [_numbers(part.tolist(), kind) for part in portions(trimmed.values)] or [_numbers([], kind)]
     except OverflowError:
@@ -373,6 +437,21 @@ def as_objects(vector: Vector) -> Objects:
     return Objects(np.arange(len(vector)), np.concatenate(parts) if parts else _array([]))
 
 
+def packed(vector: Vector, like: Packed | None = None) -> Vector:
+    """A vector of embeddings as `Packed`, if they are dense and have one length. Only NULLs need `like` for that."""
+    if not isinstance(vector, Objects):
+        return vector
+    trimmed = vector.trimmed()
+    shapes = {(type(each), each.dimensions) for each in trimmed.values.tolist() if each is not None}
+    shapes = shapes if shapes or like is None else {(like.kind, like.dimensions)}
+    if len(shapes) != 1 or not issubclass((shape := shapes.pop())[0], DenseEmbedding):
+        return vector
+    nulls = trimmed.are_null()
+    return Packed.of(
+        shape[0], matrix_of(trimmed.values.tolist(), *shape), trimmed.codes, nulls if nulls.any() else None
+    )
+
+
 def vector_of(values: Sequence[Any], type_: SqlType) -> Vector:
     """A vector with these values. They become `Numbers` at once where that is cheap."""
     kind = kind_of(type_)
@@ -394,6 +473,9 @@ def concatenated(vectors: Sequence[Vector]) -> Vector:
         parts = [found for vector in vectors if (found := as_numbers(vector, kind)) is not None]
         if len(parts) == len(vectors) and (joined := _joined_numbers(parts)) is not None:
             return joined
+    like = next((vector for vector in vectors if isinstance(vector, Packed)), None)
+    if like is not None and (matrix := _joined_packed([packed(vector, like) for vector in vectors], like)) is not None:
+        return matrix
     objects = list(map(as_objects, vectors))
     if all(part.values is objects[0].values for part in objects):
         return Objects(np.concatenate([part.codes for part in objects]), objects[0].values)
@@ -401,6 +483,20 @@ def concatenated(vectors: Sequence[Vector]) -> Vector:
     starts = np.cumsum([0, *(len(part.values) for part in objects)])
     codes = np.concatenate([part.codes + start for part, start in zip(objects, starts, strict=False)])
     return Objects(codes, np.concatenate([part.values for part in objects]))
+
+
+def _joined_packed(vectors: Sequence[Vector], like: Packed) -> Packed | None:
+    parts = [each.compact() for each in vectors if isinstance(each, Packed) and each.dimensions == like.dimensions]
+    if len(parts) < len(vectors):
+        return None
+    starts = np.cumsum([0, *(len(part.matrix) for part in parts)])
+    return Packed(
+        like.kind,
+        np.concatenate([part.matrix for part in parts]),
+        np.concatenate([part.squares for part in parts]),
+        np.concatenate([part.codes + start for part, start in zip(parts, starts, strict=False)]),
+        np.concatenate([part.are_null() for part in parts]) if any(p.nulls is not None for p in parts) else None,
+    )
 
 
 def _joined_numbers(vectors: Sequence[Numbers]) -> Numbers | None:

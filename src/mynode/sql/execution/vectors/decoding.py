@@ -21,8 +21,18 @@ import numpy as np
 
 from mynode.relation.records import decode_records
 from mynode.relation.rows import TableRows
-from mynode.sql.execution.vectors.columns import MOST_DIGITS, POWERS, Array, Numbers, Objects, Vector, as_numbers
+from mynode.sql.execution.vectors.columns import (
+    MOST_DIGITS,
+    POWERS,
+    Array,
+    Numbers,
+    Objects,
+    Vector,
+    as_numbers,
+    packed,
+)
 from mynode.sql.physical.kinds import Kind, kind_of
+from mynode.values.types import DENSE_EMBEDDINGS
 
 NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
@@ -123,6 +133,11 @@ class Buffer:
 
 def decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int]) -> list[Vector]:
     """The vectors of the table's columns with these ordinals."""
+    pairs = zip(_decoded(records, table, ordinals), map(table.table.columns.__getitem__, ordinals), strict=True)
+    return [packed(vector) if column.type.base in DENSE_EMBEDDINGS else vector for vector, column in pairs]
+
+
+def _decoded(records: Sequence[bytes], table: TableRows, ordinals: Sequence[int]) -> list[Vector]:
     columns = [table.table.columns[ordinal] for ordinal in ordinals]
     if not columns:
         return []

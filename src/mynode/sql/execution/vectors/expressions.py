@@ -6,6 +6,7 @@ Each part of an expression takes the first of these ways that applies to it:
 |---|---|
 | uses no column | once for the batch |
 | a member of a JSON document (see `documents`) | by msgspec, for many documents at once |
+| the distance of an embedding from a fixed one (see `embeddings`) | by numpy |
 | uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
 | a function with a kernel (see `kernels`) | by numpy, unless the kernel declines |
 | a function of a time, and of constants or an interval (see `times`) | by numpy, or once for each day or hour |
@@ -32,7 +33,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors import documents, times
+from mynode.sql.execution.vectors import documents, embeddings, times
 from mynode.sql.execution.vectors.columns import (
     Batch,
     Mask,
@@ -211,7 +212,8 @@ def _is_for_python(expression: Expression) -> bool:
     columns = columns_in(expression)
     if len(columns) > 1 or any(kind_of(column.type) is not None for column in columns):
         return False
-    return not columns or not any(map(documents.member_in, walk(expression)))
+    parts = walk(expression) if columns else ()
+    return not any(documents.member_in(each) or embeddings.varying_argument(each) is not None for each in parts)
 
 
 # --- values -----------------------------------------------------------------------------------------------------------
@@ -228,6 +230,8 @@ def _value(expression: Expression) -> Evaluate:
             pass
         case Call() if (member := documents.member_in(expression)) is not None:
             return _of_documents(expression, member)
+        case Call() if (ordinal := embeddings.varying_argument(expression)) is not None:
+            return _of_embeddings(expression, ordinal)
         case Call() | InList() | IsDistinct():
             top, operands = _over_operands(expression)
             compute = _call(top) if isinstance(top, Call) else _compared(top)
@@ -337,6 +341,17 @@ def _of_documents(call: Call, member: documents.Member) -> Evaluate:
     return run
 
 
+def _of_embeddings(call: Call, ordinal: int) -> Evaluate:
+    argument, others = call.arguments[ordinal], call.arguments[:ordinal] + call.arguments[ordinal + 1 :]
+    operand, constants, by_python = _value(argument), cache(lambda: Compiler().values(others)), _by_python(call)
+
+    def run(batch: Batch, context: ExecutionContext) -> Vector:
+        found = embeddings.computed(call, operand(batch, context), *constants()(context))
+        return found or by_python(batch, context)
+
+    return run
+
+
 def _case(case: Case) -> Evaluate:
     if case.operand is not None:
         plain = without_operand(case)
@@ -390,8 +405,8 @@ def _test(condition: Expression, wanted: bool) -> Test:
 def _truth(value: Evaluate, wanted: bool) -> Test:
     def run(batch: Batch, context: ExecutionContext) -> Mask:
         vector = value(batch, context)
-        if isinstance(vector, Objects):
-            return vector.mapped(lambda values: [each is wanted for each in values], bool)
+        if not isinstance(vector, Numbers):
+            return as_objects(vector).mapped(lambda values: [each is wanted for each in values], bool)
         mask: Mask = vector.data.astype(bool, copy=False)
         mask = mask if wanted else ~mask
         return mask if vector.nulls is None else mask & ~vector.nulls

@@ -23,6 +23,7 @@ from mynode.sql.execution.vectors.columns import (
     Numbers,
     Objects,
     Ordinals,
+    Packed,
     Vector,
     as_numbers,
     as_objects,
@@ -114,6 +115,8 @@ def same_values(vectors: Sequence[Vector], length: int) -> tuple[Ordinals, Ordin
     for vector in vectors:
         if isinstance(vector, Objects):
             parts.append(Numbers(Kind.INTEGER, vector.codes))
+        elif isinstance(vector, Packed):
+            parts.append(Numbers(Kind.INTEGER, vector.codes, vector.nulls))
         elif vector.is_long:
             return None
         else:
@@ -139,7 +142,7 @@ def _codes(vector: Vector, room: int) -> tuple[Array, int]:
         vector = Objects(np.arange(len(vector)), vector.data).with_nulls(vector.are_null())
     if not isinstance(vector, Numbers):
         known: defaultdict[Any, int] = defaultdict(count().__next__)
-        return vector.mapped(lambda values: map(known.__getitem__, _hashable(values)), np.int64), len(known)
+        return as_objects(vector).mapped(lambda values: map(known.__getitem__, _hashable(values)), np.int64), len(known)
     is_float = vector.kind is Kind.FLOAT
     low, high = (0, room) if is_float else (int(vector.data.min()), int(vector.data.max()))
     codes, size = _ranked(vector.data) if high - low >= room else (vector.wide - low, high - low + 1)

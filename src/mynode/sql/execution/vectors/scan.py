@@ -3,6 +3,8 @@
 In `SELECT * FROM wide WHERE rare`, most values are never used, and texts would fill the cache. So a scan with a
 prefilter keeps only the tested columns and the keys, and decodes the rows that pass. It keeps the other columns if they
 are small, or once it has decoded so many rows that this would have paid, and only while the cache takes them.
+
+A scan of embeddings has short stretches, keeps all its columns while there is room, and `revisions` keeps them current.
 """
 
 from __future__ import annotations
@@ -16,22 +18,25 @@ import numpy as np
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MIB, ROWS_PER_BATCH
+from mynode.base.limits import DECODED_COLUMNS_BYTES, MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.stretches import COLUMN_CACHE, Sized, Stretch, stretches
 from mynode.relation.paths import KeyLimits
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import Column
 from mynode.sql import plan
 from mynode.sql.execution.analyze import note
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, joined, portions
+from mynode.sql.execution.vectors.columns import BATCH_ROWS, Array, Batch, Mask, Vector, joined, portions
 from mynode.sql.execution.vectors.decoding import decoded
 from mynode.sql.execution.vectors.expressions import Test, tester
+from mynode.sql.execution.vectors.revisions import Origins, revised
 from mynode.sql.physical.nodes import Node, VectorScan
 from mynode.sql.plan.expressions import columns_of
 from mynode.values.compare import exact
+from mynode.values.types import EMBEDDINGS
 
 _RUN: Final = ROWS_PER_BATCH
 _DECODED_ROWS: Final = 8_192
@@ -117,23 +122,24 @@ class ColumnScan:
             tested = sorted(each.id for each in columns_of([prefilter.condition]))
             self._prefilter = _Prefilter(tester(prefilter.condition), tested, node, prefilter.is_bulky)
         columns = {id_: table.table.columns[ordinal] for id_, ordinal in self._ordinals.items()}
-        self._names: dict[int, Hashable] = {
-            id_: (column.slot, column.type, exact(column.missing)) for id_, column in columns.items()
-        }
-        """What a vector depends on besides the records."""
+        self._names = {id_: _name(column) for id_, column in columns.items()}
+        self._revises = any(column.type.base in EMBEDDINGS for column in columns.values())
+        self._twigs = 1 if self._revises else None
 
     def batches(self, limits: KeyLimits, context: ExecutionContext) -> Iterator[Batch]:
         """The rows in the range. Each stretch enters the read set before its rows are returned."""
         transaction, began, prefilter = context.transaction.for_scan(), COLUMN_CACHE.now(), self._prefilter
         transaction, has_room = transaction if self._is_recorded else transaction.unrecorded(), True
-        for stretch in stretches(transaction, *limits) if limits[0] < limits[1] else ():
+        for stretch in stretches(transaction, *limits, self._twigs) if limits[0] < limits[1] else ():
             pause_if_due()
             if transaction.record_reads:
                 transaction.reads.add_range(stretch.low, stretch.high)
             is_cut = any(edge in limits and edge not in self._whole for edge in (stretch.low, stretch.high))
             part = replace(stretch, twigs=()) if is_cut and not self._keeps_cuts else stretch
             price = len(part.twigs) * _SIFTED_PER_TWIG
-            if prefilter is None or self._is_kept(part) or (has_room and part.twigs and not prefilter.is_bulky):
+            if self._revises and not self._is_kept(part) and (batch := self._revised(part, began)) is not None:
+                yield from filter(None, [batch])
+            elif prefilter is None or self._is_kept(part) or (has_room and part.twigs and self._keeps_all(prefilter)):
                 has_room &= yield from self._read(part, began)
             elif has_room and (keys := COLUMN_CACHE.find(part).get(_Keys)) is not None and keys.credit >= price:
                 has_room = yield from self._read(part, began)
@@ -142,9 +148,27 @@ class ColumnScan:
                 passed = self._prefiltered(part, prefilter, context, began)
                 yield from (self._decoded(records, list(self._names)) for records in _regrouped(passed))
 
+    def _keeps_all(self, prefilter: _Prefilter) -> bool:
+        return self._revises or not prefilter.is_bulky
+
+    def _revised(self, stretch: Stretch, began: int) -> Batch | None:
+        """All rows of the stretch, if the cache has had most of them."""
+        ordinals = {_name(column): ordinal for ordinal, column in enumerate(self._table.table.columns)}
+
+        def decode(records: Iterable[bytes], names: Sequence[Hashable]) -> Iterator[Sequence[Vector]]:
+            wanted = [ordinals[name] for name in names]
+            return (decoded(portion, self._table, wanted) for portion in _regrouped([each] for each in records))
+
+        items = revised(stretch, set(self._names.values()), ordinals.keys(), decode, _most_bytes())
+        if items is None:
+            return None
+        if length := len(items[Origins].keys):
+            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began, last=True)
+        return Batch(length, {id_: items[name] for id_, name in self._names.items()})
+
     def passing_rows(self, user: Node, decoder: Decoder, context: ExecutionContext) -> Iterator[Run]:
         """For a scan that locks: at least the rows that pass the prefilter. Nothing enters the read set."""
-        whole = stretches(context.transaction.for_scan(is_locked=True).unrecorded(), *self._whole)
+        whole = stretches(context.transaction.for_scan(is_locked=True).unrecorded(), *self._whole, self._twigs)
         began = COLUMN_CACHE.now()
 
         def runs() -> Iterator[Run]:
@@ -188,7 +212,7 @@ class ColumnScan:
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long the stretches that are not in the cache take to decode, per row of the whole table."""
-        whole = list(stretches(context.transaction, *self._whole))
+        whole = list(stretches(context.transaction, *self._whole, self._twigs))
         missing = [each for each in whole if not self._is_kept(each)]
         missing = [each for each in missing if not self._can_prefilter(COLUMN_CACHE.find(each), self._prefilter)]
         if not missing:
@@ -274,14 +298,21 @@ class ColumnScan:
         batch = gathered()
         if not returned:
             items: dict[Hashable, Sized] = {self._names[id_]: each for id_, each in batch.vectors(missing).items()}
-            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began)
+            if origins := Origins.of(stretch) if self._revises and stretch.twigs and length else None:
+                items[Origins] = origins
+            COLUMN_CACHE.keep(stretch, {**items, _Length: _Length(length)}, began, last=origins is not None)
         yield from filter(None, [batch])
         return self._is_kept(stretch)
 
 
+def _name(column: Column) -> Hashable:
+    """What a vector depends on besides the records."""
+    return column.slot, column.type, exact(column.missing)
+
+
 def _most_bytes() -> int:
     """A stretch whose vectors are larger is returned in parts, and is not kept."""
-    return max(_STRETCH_BYTES, COLUMN_CACHE.limit_bytes // _STRETCHES_IN_CACHE)
+    return max(_STRETCH_BYTES, min(COLUMN_CACHE.limit_bytes, DECODED_COLUMNS_BYTES) // _STRETCHES_IN_CACHE)
 
 
 def _chosen(stretch: Stretch, keys: _Keys, passes: Mask) -> Iterator[list[bytes]]:

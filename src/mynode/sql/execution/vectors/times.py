@@ -16,7 +16,16 @@ import numpy as np
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.execution.vectors import floats
-from mynode.sql.execution.vectors.columns import EPOCH_DAY, Array, Numbers, Ordinals, Vector, may_be_infinite, nulls_of
+from mynode.sql.execution.vectors.columns import (
+    EPOCH_DAY,
+    Array,
+    Numbers,
+    Ordinals,
+    Vector,
+    as_objects,
+    may_be_infinite,
+    nulls_of,
+)
 from mynode.sql.execution.vectors.keys import grouped
 from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.date_arithmetic import plus
@@ -246,7 +255,7 @@ def parts_of(intervals: Vector) -> list[Array]:
     """The months, the days and the microseconds of each row."""
     if isinstance(intervals, Numbers):
         return [np.zeros(len(intervals), np.int64), *_divided(intervals.wide, _DAY)]
-    return [intervals.mapped(partial(_part, ordinal), np.int64) for ordinal in range(3)]
+    return [as_objects(intervals).mapped(partial(_part, ordinal), np.int64) for ordinal in range(3)]
 
 
 def _part(ordinal: int, intervals: list[Interval | None]) -> list[int]:

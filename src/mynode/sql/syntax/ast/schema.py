@@ -646,6 +646,7 @@ class CreateIndex(Located):
     method: str = "btree"
     nulls_are_equal: bool = False
     is_concurrent: bool = False
+    options: tuple[str, ...] = ()
 
 
 class DropIndex(Located):

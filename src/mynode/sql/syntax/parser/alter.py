@@ -117,7 +117,7 @@ def parse_alter(
 
 def _parse_alter_other(
     cursor: Cursor, position: int
-) -> ast.ChangeOwner | ast.AlterDefaults | ast.AlterDatabase | ast.Maintain | ast.AlterRelation:
+) -> ast.ChangeOwner | ast.AlterDefaults | ast.DatabaseControl | ast.Maintain | ast.AlterRelation:
     """`kind name OWNER TO role`, `DATABASE name {SET | RESET} ...` or `{VIEW | INDEX} name action`, after ALTER."""
     kind = cursor.advance().value.upper()
     if_exists = cursor.accept_words("IF", "EXISTS")

@@ -21,9 +21,10 @@ from mynode.sql.syntax.parser.names import (
     skip_storage_parameters,
 )
 from mynode.sql.syntax.parser.order import parse_direction
-from mynode.sql.syntax.tokens import IDENTIFIER
+from mynode.sql.syntax.tokens import END, IDENTIFIER
 
-_METHODS: Final = ("btree", "hash", "gin", "gist", "spgist", "brin")
+_VECTOR_METHODS: Final = ("hnsw", "ivfflat")
+_METHODS: Final = ("btree", "hash", "gin", "gist", "spgist", "brin", *_VECTOR_METHODS)
 _STORAGE_PARAMETERS: Final = (
     "autosummarize",
     "buffering",
@@ -55,7 +56,11 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     columns = parse_index_columns(cursor)
     included = parse_included(cursor)
     nulls_are_equal = parse_nulls(cursor)
-    if cursor.accept("WITH"):
+    options: tuple[str, ...] = ()
+    if method in _VECTOR_METHODS and cursor.accept("WITH"):
+        cursor.expect("(")
+        options = parse_list(cursor, _parse_option)
+    elif cursor.accept("WITH"):
         skip_storage_parameters(cursor, _STORAGE_PARAMETERS)
     if cursor.token.value == "tablespace" and cursor.following.value == "pg_default":
         cursor.advance()
@@ -63,9 +68,18 @@ def parse_create_index(cursor: Cursor, *, unique: bool, position: int) -> ast.Cr
     if cursor.token.value == "tablespace":
         raise cursor.unsupported("TABLESPACE of an index is")
     where = parse_stored_expression(cursor) if cursor.accept("WHERE") else None
-    return ast.CreateIndex(
-        name, unique, if_not_exists, table, columns, included, where, position, method, nulls_are_equal, is_concurrent
-    )
+    created = ast.CreateIndex(name, unique, if_not_exists, table, columns, included, where, position, method)
+    return replace(created, nulls_are_equal=nulls_are_equal, is_concurrent=is_concurrent, options=options)
+
+
+def _parse_option(cursor: Cursor) -> str:
+    """`name = value`, as `pg_class.reloptions` has it."""
+    name = cursor.word("a storage parameter").value
+    cursor.expect("=")
+    sign = "-" * cursor.accept("-")
+    if cursor.symbol == END:
+        raise cursor.error("a value")
+    return f"{name}={sign}{cursor.advance().value}"
 
 
 def skip_index_options(cursor: Cursor) -> None:
