@@ -30,10 +30,10 @@ from mynode.testing.cluster import real_cluster
 SUBJECTS = {
     "row locks": (
         "aborted-keyrevoke delete-abort-savept delete-abort-savept-2 eval-plan-qual eval-plan-qual-trigger "
-        "lock-committed-keyupdate lock-committed-update lock-update-delete lock-update-traversal multixact-no-deadlock "
-        "multixact-no-forget nowait nowait-2 nowait-3 nowait-4 nowait-5 propagate-lock-delete skip-locked "
-        "skip-locked-2 skip-locked-3 skip-locked-4 tuplelock-conflict tuplelock-partition tuplelock-update "
-        "tuplelock-upgrade-no-deadlock update-locked-tuple"
+        "lock-committed-keyupdate lock-committed-update lock-nowait lock-update-delete lock-update-traversal "
+        "multixact-no-deadlock multixact-no-forget nowait nowait-2 nowait-3 nowait-4 nowait-5 propagate-lock-delete "
+        "skip-locked skip-locked-2 skip-locked-3 skip-locked-4 tuplelock-conflict tuplelock-partition "
+        "tuplelock-update tuplelock-upgrade-no-deadlock update-locked-tuple"
     ),
     "foreign keys": (
         "fk-contention fk-deadlock fk-deadlock2 fk-partitioned-1 fk-partitioned-2 fk-snapshot referential-integrity "
