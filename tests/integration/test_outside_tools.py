@@ -16,6 +16,7 @@ def counts_transactions(connection):
         connection.execute("SELECT 1 / 0")
     query = "SELECT numbackends, xact_commit, xact_rollback, blks_hit FROM pg_stat_database WHERE datname = 'mynode'"
     assert connection.execute(query).fetchall() == [(1, 2, 2, None)]
+    assert connection.execute("SELECT system_identifier > 0 FROM pg_control_system()").fetchone() == (True,)
     assert None not in connection.execute("TABLE pg_stat_bgwriter").fetchone()
     assert connection.execute("SELECT max(age(datfrozenxid)) FROM pg_database").fetchone() == (None,)
 

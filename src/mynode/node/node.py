@@ -277,7 +277,9 @@ class Node:
         )
         self._temporary_files = TemporaryFiles(files.disk, space.check_temporary)
         allowance = Allowance(self._temporary_files, self._shares.work, work_bytes)
-        host = NodeHost(node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox)
+        host = NodeHost(
+            node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox, self._identity.system_id
+        )
         self.registry = SessionRegistry(self.measures, node_id, allowance, host, Seal(surroundings.secret))
 
     def _make_clients(self) -> None:
@@ -310,7 +312,7 @@ class Node:
             self._client,
             space=self.space,
             files=self._temporary_files,
-            cluster_id=self._identity.cluster_id,
+            system_id=self._identity.system_id,
             now_ms=self.clock.now_ms,
             random=self._surroundings.random,
         )

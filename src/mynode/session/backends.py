@@ -214,6 +214,11 @@ class Backend:
         """Those of its node."""
         return self._backends.statistics
 
+    @property
+    def system_id(self) -> int:
+        """See `Host`."""
+        return self._backends.host.system_id
+
     def databases_of_sessions(self) -> list[str]:
         """The database of each session of its node."""
         return [each._data.database for each in self._backends.by_pid.values()]

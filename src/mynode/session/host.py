@@ -18,6 +18,9 @@ class Host:
     The methods that wait raise the errors of `base.pausing.wait_for`.
     """
 
+    system_id: int = 0
+    """The cluster's id as a number."""
+
     def is_leader(self) -> bool:
         """Whether this node leads."""
         return True

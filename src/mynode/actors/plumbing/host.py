@@ -36,6 +36,7 @@ class NodeHost(Host):
     releases: PeerReleases
     tracer: Tracer
     sweeper: Inbox[WakeUp]
+    system_id: int = 0
 
     @override
     def is_leader(self) -> bool:

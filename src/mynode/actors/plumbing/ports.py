@@ -9,6 +9,7 @@ from __future__ import annotations
 from collections import Counter
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from hashlib import blake2b
 from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 
 from msgspec import Meta
@@ -41,6 +42,11 @@ class NodeIdentity(Frozen):
 
     cluster_id: str
     node_id: NodeId
+
+    @property
+    def system_id(self) -> int:
+        """The cluster's id as a number, which PostgreSQL calls the system identifier."""
+        return int.from_bytes(blake2b(self.cluster_id.encode(), digest_size=8).digest()) >> 1
 
 
 # --- SQL -------------------------------------------------------------------------------------------------------------

@@ -11,7 +11,6 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from hashlib import blake2b
 from random import Random
 from typing import Final
 
@@ -69,11 +68,11 @@ class SlotClient:
         *,
         space: DiskSpace,
         files: TemporaryFiles,
-        cluster_id: str,
+        system_id: int,
         now_ms: Callable[[], int],
         random: Random,
     ) -> None:
-        self.system_id = int.from_bytes(blake2b(cluster_id.encode(), digest_size=8).digest()) >> 1
+        self.system_id = system_id
         self._space = space
         self._files = files
         self._access = access

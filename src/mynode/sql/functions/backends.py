@@ -110,6 +110,10 @@ class SessionBackend(Protocol):
     def statistics(self) -> NodeStatistics:
         """Those of its node."""
 
+    @property
+    def system_id(self) -> int:
+        """The id of its cluster as a number."""
+
     def databases_of_sessions(self) -> list[str]:
         """The database of each session of its node."""
 

@@ -8,9 +8,11 @@ from typing import Final
 
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
+from mynode.sql.functions.series import returning
 from mynode.sql.information.rows import rows_with
 from mynode.values.types import (
     ANY,
+    BIGINT,
     BOOLEAN,
     INTEGER,
     OID,
@@ -63,6 +65,18 @@ FUNCTIONS: Final = (
     *(
         Function(f"pg_{name}_time", (), TIMESTAMPTZ, _start, takes_context=True)
         for name in ("postmaster_start", "conf_load")
+    ),
+    returning(
+        "pg_control_system",
+        (),
+        (
+            ("pg_control_version", INTEGER),
+            ("catalog_version_no", INTEGER),
+            ("system_identifier", BIGINT),
+            ("pg_control_last_modified", TIMESTAMPTZ),
+        ),
+        lambda context: [(None, None, context.backend().system_id, None)],
+        takes_context=True,
     ),
     Function("pg_settings_get_flags", (TEXT,), TEXT_ARRAY, _setting_flags, takes_context=True, nullable=True),
 )

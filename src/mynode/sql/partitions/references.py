@@ -45,7 +45,8 @@ class TreeReference(Reference):
         """As in PostgreSQL, where each referenced partition adds a constraint whose name ends with a number."""
         top, name = origin(self.foreign_key.name, self._child)
         keys = [node.table.key for node in self._root.descendants()]
-        return f"{name}{keys.index(self.parent.table.key) or ''}", top.table.name
+        number = keys.index(self.parent.table.key)
+        return f"{name}_{number}" if number else name, top.table.name
 
     def has_parent(self, transaction: Transaction, values: Row) -> bool:
         """The row can be in any partition of the referenced table.
