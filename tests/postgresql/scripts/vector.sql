@@ -220,6 +220,17 @@ set hnsw.ef_search = 0;
 --> ERROR 22023
 set ivfflat.probes = 10;
 set hnsw.iterative_scan = strict_order;
+-- As in a dump, with an empty search path.
+select set_config('search_path', '', false);
+--> []
+create table public.dumped (v public.vector(2) default '[1,2]'::public.vector(2), a public.halfvec(1)[], check (public.vector_dims(v) = 2));
+create view public.mean as select public.avg(v) as a, public.sum(v::public.halfvec(2)) operator(public.<->) '[0,0]' as d from public.dumped;
+insert into public.dumped default values;
+select *, pg_get_viewdef('public.mean') ~ 'public.avg.*public.sum.*::public.halfvec\(2\).*OPERATOR\(public.<->\)' from public.mean;
+--> [[1,2]|2.23606797749979|t]
+select pg_get_indexdef('public.by_half'::regclass), format_type(atttypid, atttypmod) from pg_attribute where attrelid = 'public.dumped'::regclass and attname = 'a';
+--> [CREATE INDEX by_half ON public.item USING hnsw (((v)::public.halfvec(2)) public.halfvec_ip_ops)|public.halfvec(1)[]]
+reset search_path;
 drop extension vector;
 --> ERROR 2BP01
 drop extension vector cascade;

@@ -42,7 +42,7 @@ GROUPING: Final = Function("grouping", (ANY,), INTEGER, lambda *_: 0, variadic=T
 
 def names_aggregate(node: ast.FunctionCall) -> bool:
     """Whether the call is that of an aggregate, built in or user-defined."""
-    return (node.schema is None and is_aggregate(node.name)) or _may_be_own(node)
+    return is_aggregate(node.name, node.schema) or _may_be_own(node)
 
 
 def _may_be_own(node: ast.FunctionCall) -> bool:

@@ -39,7 +39,7 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.additions import owners, schema_prefix
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.registry import resolve_operator
+from mynode.sql.functions.registry import VECTOR_AGGREGATES, resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
@@ -577,6 +577,8 @@ class ExpressionPrinter:
         """The schema of a built-in function, if the search path lacks it, or has a user's function of the same name."""
         call, catalog = self.notes.result(node) or self.notes.bound(node), current_catalog()
         extension = call.function.extension if isinstance(call, Call) else None
+        if node.name in VECTOR_AGGREGATES and len(node.arguments) == 1:
+            extension = extension_of(self._type(node.arguments[0]))
         if not any(catalog.overloads(schema, node.name) for schema in search_path()):
             return schema_prefix(extension)
         home = extension and catalog.additions.extension(extension)

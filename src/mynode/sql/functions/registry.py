@@ -192,6 +192,7 @@ _FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result i
 
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _BOUND_SPECIALLY: Final = ("pg_typeof", "pg_collation_for")
+VECTOR_AGGREGATES: Final = ("avg", "sum")
 _CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
@@ -298,8 +299,11 @@ def takes_one(name: str) -> bool:
     return name in RANGE_NAMES or any(len(each.parameters) == 1 for each in functions)
 
 
-def is_aggregate(name: str) -> bool:
-    return name in _AGGREGATE_NAMES
+def is_aggregate(name: str, schema: str | None = None) -> bool:
+    """Whether a call can mean an aggregate that is built in. With `schema`, only those of its extensions count."""
+    return (
+        name in _AGGREGATE_NAMES if schema is None else name in VECTOR_AGGREGATES and "vector" in installed((schema,))
+    )
 
 
 def takes_pairs(name: str) -> bool:
@@ -321,7 +325,7 @@ def resolve_aggregate(name: str, arguments: Sequence[SqlType], position: int) ->
             return ranges.aggregate_of(name, given, single)
         if name == "array_agg" and given.element is None:
             return array_agg_of(given)
-    if name in ("avg", "sum") and given is not None and given in DENSE_EMBEDDINGS and len(arguments) == 1:
+    if name in VECTOR_AGGREGATES and given is not None and given in DENSE_EMBEDDINGS and len(arguments) == 1:
         return extension_members.vector_aggregate(name, given)
     if name in ("min", "max") and given is not None and (given.labels or _is_own_structure(given)):
         return extreme_of(name, given)

@@ -245,7 +245,10 @@ def kind_of_call(
         on_trial: binds the arguments, if their types are needed.
         has_rivals: whether `pg_catalog` has something of this name that is no ordinary function.
     """
-    catalog, has_rivals = current_catalog(), has_rivals and node.schema is None
+    catalog, has_rivals = (
+        current_catalog(),
+        has_rivals and (node.schema is None or is_aggregate(node.name, node.schema)),
+    )
     kinds = {each.aggregation is None for each in candidates_for(node, catalog)}
     if not has_rivals and False not in kinds:
         return "function"
@@ -270,7 +273,7 @@ def chosen(node: ast.FunctionCall, given: Sequence[SqlType], catalog: Catalog, k
     if choice is None and node.routine and pinned() is None:  # In an older text, a column has changed its type.
         return chosen(replace(node, routine=None), given, catalog, kind)
     if choice is None:
-        is_known = is_function(node.name, node.schema) or (node.schema is None and is_aggregate(node.name))
+        is_known = is_function(node.name, node.schema) or is_aggregate(node.name, node.schema)
         return None if is_known and kind != "procedure" else _refuse(node, given, kind, is_ambiguous=False)
     if "aggregate" in (kind, choice.routine.kind) and choice.routine.kind != kind:
         raise WrongObjectTypeError(f"{_call_text(node, given)} is not a{'n' * (kind == 'aggregate')} {kind}")

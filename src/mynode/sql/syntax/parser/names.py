@@ -169,7 +169,8 @@ def parse_type(cursor: Cursor) -> ast.TypeName:
         cursor.advance()
         if schema not in TYPE_SCHEMAS:
             token = cursor.word("a type")
-            return ast.TypeName(token.value, (), token.position, _parse_brackets(cursor), schema)
+            numbers = parse_type_arguments(cursor) if cursor.following.symbol == INTEGER else ()
+            return ast.TypeName(token.value, numbers, token.position, _parse_brackets(cursor), schema)
     if cursor.symbol not in _TYPE_NAMES:
         raise cursor.error("a type")
     token = cursor.advance()
