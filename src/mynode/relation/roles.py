@@ -64,7 +64,7 @@ OF_DATABASES: Final = "CTc"
 SELECT, INSERT, UPDATE, DELETE, TRUNCATE, REFERENCES, USAGE, CREATE, CONNECT, TEMPORARY = "rawdDxUCcT"
 EXECUTE: Final = "X"
 MAINTAIN: Final = "m"
-OF_KINDS: Final = {"r": OF_TABLES, "S": OF_SEQUENCES, "n": OF_SCHEMAS, "f": EXECUTE}
+OF_KINDS: Final = {"r": OF_TABLES, "S": OF_SEQUENCES, "n": OF_SCHEMAS, "f": EXECUTE, "L": OF_LARGE_OBJECTS}
 """The privileges for each `DefaultGrants.kind`."""
 OWNERSHIP: Final = ""
 """Used instead of a privilege for actions that only the owner may take."""
@@ -124,7 +124,8 @@ class DefaultGrants(NamedTuple):
     """Privileges on the objects that a role will create in a schema or a database; see ALTER DEFAULT PRIVILEGES.
 
     `kind` is as in `pg_default_acl`: `r` for tables and views, `S` for sequences, `n` for schemas, `f` for
-    routines. A database's entry replaces the usual privileges, and a schema's adds to them. The creator is the `OWNER`.
+    routines, `L` for large objects. A database's entry replaces the usual privileges, and a schema's adds to them. The
+    creator is the `OWNER`.
     """
 
     creator: int

@@ -458,7 +458,7 @@ def _table(
         value = f" DEFAULT {default}" if default else ""
         if generated:
             value = f" GENERATED ALWAYS AS ({default}) {'VIRTUAL' if generated == 'v' else 'STORED'}"
-        if identity:
+        if identity and f"{name}.{column}" in identities:  # A partition gets its parent's when it is attached.
             value = f" GENERATED {'ALWAYS' if identity == 'a' else 'BY DEFAULT'} AS IDENTITY"
             value += f"\n        ({identities[f'{name}.{column}']})"
         parts.append(f"{column} {type_name}{value}{'' if f'NOT NULL {column}' in named else not_null}")

@@ -189,9 +189,11 @@ PSEUDO_TYPES: Final = {
     3831: ("anyrange", -1, "P"),
     3838: ("event_trigger", 4, "P"),
     4537: ("anymultirange", -1, "P"),
+    4538: ("anycompatiblemultirange", -1, "P"),
     5077: ("anycompatible", 4, "P"),
     5078: ("anycompatiblearray", -1, "P"),
     5079: ("anycompatiblenonarray", 4, "P"),
+    5080: ("anycompatiblerange", -1, "P"),
 }
 """The name, length and category of the types that no column has, by their oids."""
 

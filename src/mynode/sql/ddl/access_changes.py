@@ -61,8 +61,8 @@ lazy from mynode.relation.subscriptions import reassign_subscriptions
 lazy from mynode.sql.large_objects import api as large_objects
 lazy from mynode.sql.routines import api as routines
 
-_FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f"}
-_WITH_PRIVILEGES: Final = (*_FUTURE, "PROCEDURE", "DATABASE", "LARGE OBJECT")
+_FUTURE: Final = {"TABLE": "r", "SCHEMA": "n", "SEQUENCE": "S", "FUNCTION": "f", "ROUTINE": "f", "LARGE OBJECT": "L"}
+_WITH_PRIVILEGES: Final = (*_FUTURE, "PROCEDURE", "DATABASE")
 
 
 def change_access(statement: ast.AccessChange) -> Execute:
@@ -177,8 +177,8 @@ class _AccessChange:
         granting = Granting(grant, self._catalog)
         letters = granting.letters(grant.objects.kind.lower(), OF_KINDS[kind])
         places: list[Schema | Database] = [self._schema(name.name, name.position) for name in grant.objects.schemas]
-        if places and kind == "n":
-            raise InvalidGrantError("cannot use IN SCHEMA clause when using GRANT/REVOKE ON SCHEMAS")
+        if places and kind in "nL":
+            raise InvalidGrantError(f"cannot use IN SCHEMA clause when using GRANT/REVOKE ON {grant.objects.kind}S")
         creators = [self._member(name) for name in statement.creators] or [self._me]
         for place in places or [self._catalog.here]:
             defaults, usual = {(each.creator, each.kind): each for each in place.default_grants}, _usual(kind, place)

@@ -31,7 +31,7 @@ class Memberships:
         self._roles, self._me, self._put = roles, me, put
         self.notices: list[Notice] = []
 
-    def grantor(self, role: Role, named: Role | None) -> int:
+    def grantor(self, role: Role, named: Role | None, *, revokes: bool = False) -> int:
         """In whose name `me` grants or revokes the role. Raises `InsufficientPrivilegeError`."""
         me = self._roles[self._me.name]
         own = reached(self._roles, me)
@@ -44,7 +44,7 @@ class Memberships:
             )
         if named is None:
             return SUPERUSER_ID if me.is_superuser else usable[0]
-        if not (me.is_superuser or named.id in own) or named.id not in (SUPERUSER_ID, *admins):
+        if not (me.is_superuser or named.id in own) or not (revokes or named.id in (SUPERUSER_ID, *admins)):
             raise InsufficientPrivilegeError(
                 f'permission denied to grant privileges as role "{named.name}"',
                 hint="You need the privileges of the grantor, and it needs the ADMIN option on the role.",

@@ -191,7 +191,7 @@ class _RoleChange:
             self._check_administers(role, f'permission denied to drop role "{role.name}"')
             if role.name in identity():
                 raise ObjectInUseError("current user cannot be dropped", position=name.position)
-            dropped.append(role)
+            dropped += [role] * (role not in dropped)
         ids = {role.id for role in dropped}
         for role in dropped:
             self._check_unused(role, ids)
@@ -209,7 +209,7 @@ class _RoleChange:
         named = statement.grantor and self._named(statement.grantor)
         members = list(map(self._named, statement.members))
         for role in map(self._named, statement.roles):
-            grantor = memberships.grantor(role, named)
+            grantor = memberships.grantor(role, named, revokes=statement.revokes)
             for member in members:
                 if statement.revokes:
                     memberships.revoke(role, member, grantor, options, cascade=statement.cascade)

@@ -51,7 +51,9 @@ def lo_create(context: ExecutionContext, oid: int) -> int:
                 detail=f"Key (oid)=({oid}) already exists.",
             )
         chosen = context.random.randrange(FIRST_OID, MAX_INTEGER)  # A dump may have taken millions in a row.
-    store.put(transaction, LargeObject(chosen, current_role(catalog).id))
+    owner = current_role(catalog).id
+    grants = next((each.grants for each in catalog.here.default_grants if each[:2] == (owner, "L")), ())
+    store.put(transaction, LargeObject(chosen, owner, grants))
     return chosen
 
 

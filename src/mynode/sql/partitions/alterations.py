@@ -22,7 +22,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.records import encode_record
-from mynode.relation.schema import Check, NotNull, Table
+from mynode.relation.schema import Check, Identity, NotNull, Table
 from mynode.sql import plan
 from mynode.sql.binding.names import TableNames, shown, use_types
 from mynode.sql.catalog.definitions import columns_of, stored_text
@@ -36,8 +36,10 @@ from mynode.sql.partitions.definitions import (
     detach,
     different_virtual,
     referring,
+    refuse_no_inherit,
     touch,
 )
+from mynode.sql.partitions.identities import follow_identities
 from mynode.sql.partitions.inheritance import (
     INHERITING,
     alter,
@@ -83,7 +85,9 @@ def with_partitions_altered(execute: Execute, node: plan.Plan, parsed: ParsedSta
                 detach(tables.find(name), context)
             case plan.AlterTable(Table() as table, _, plan.Alteration() as done), ast.AlterTable(name):
                 if table.partitioning is not None:
+                    refuse_no_inherit(done.table)
                     _alter_partitions(node_of(table, catalog), done, parsed.text, context, only=name.only)
+                    follow_identities(table, context)
                 _pass_on_new_parts(table, name, context, done.dropped_constraints)
             case plan.CreateIndex(table), ast.CreateIndex():
                 _pass_on_new_parts(table, statement.table, context)
@@ -159,7 +163,7 @@ def _check_only(action: ast.TableAlteration, node: Node) -> None:
         case ast.AddConstraint(ast.PrimaryKey(_, columns) | ast.Unique(_, columns, is_primary=True)):
             _check_not_null(columns, node)
             return
-        case ast.AddConstraint(ast.Check()) | ast.AddColumn():
+        case ast.AddConstraint(ast.Check()) | ast.AddColumn() | ast.SetIdentity():
             pass
         case ast.RenameConstraint(name) if _is_check(name, node.table):
             pass
@@ -220,10 +224,7 @@ def _alter_partitions(before: Node, done: plan.Alteration, text: str, context: E
                     actions.append(replace(action, constraint=replace(name, name=links(child)[name.name])))
                 case _ if only:
                     pass
-                case ast.AddColumn(definition) if (column := next(added)) is not None:
-                    if definition.identity is not None:
-                        message = "cannot recursively add identity column to table that has child tables"
-                        raise InvalidTableDefinitionError(message)
+                case ast.AddColumn() if (column := next(added)) is not None:
                     own = (each for each in not_nulls_of(done.table, 0) if each.column.name == column.name)
                     actions.append(replace(action, column=column, constraints=tuple(own)))
                 case ast.RenameConstraint(name) if _is_check(name, before.table) and child.table.row_constraint(
@@ -252,7 +253,8 @@ def _new_columns(done: plan.Alteration) -> Iterator[ast.ColumnDefinition | None]
         elif column.slot not in slots:
             yield replace(column_definition(column, done.table, 0), default=None)
         else:
-            yield column_definition(column, done.table, 0)
+            numbered = replace(column, identity=column.identity and Identity.SERIAL)  # until `follow_identities`
+            yield column_definition(numbered, done.table, 0)
 
 
 def _pass_on_new_parts(

@@ -18,6 +18,7 @@ from mynode.sql.partitions.definitions import check_attachment as check_attachme
 from mynode.sql.partitions.definitions import check_index_attachment as check_index_attachment
 from mynode.sql.partitions.definitions import with_key as with_key
 from mynode.sql.partitions.definitions import written_out as written_out
+from mynode.sql.partitions.identities import is_inherited as is_inherited
 from mynode.sql.partitions.inheritance import follow_triggers as follow_triggers
 from mynode.sql.partitions.inheritance import inherited_from as inherited_from
 from mynode.sql.partitions.inheritance import names_below as names_below

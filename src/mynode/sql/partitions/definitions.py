@@ -24,6 +24,7 @@ from mynode.base.sql_errors import (
     InvalidColumnDefinitionError,
     InvalidForeignKeyError,
     InvalidObjectDefinitionError,
+    InvalidTableDefinitionError,
     PrerequisiteStateError,
     ProgramLimitExceededError,
     SqlError,
@@ -44,6 +45,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.catalog.definitions import stored_text
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.partitions.bounds import check_free, evaluated
+from mynode.sql.partitions.identities import follow_identities
 from mynode.sql.partitions.inheritance import copy_triggers, current, fits, indexes_of, inherit
 from mynode.sql.partitions.pruning import Pruning
 from mynode.sql.partitions.references import TreeReference as TreeReference
@@ -94,7 +96,7 @@ def written_out(statement: ast.CreateTable, tables: TableNames) -> ast.CreateTab
 
 
 def column_definition(column: Column, parent: Table, position: int) -> ast.ColumnDefinition:
-    """A partition's definition of its parent's column. As in PostgreSQL 15, it does not inherit an identity."""
+    """A partition's definition of its parent's column. `follow_identities` adds its identity."""
     return like.definition_of(
         column, parent, ast.LikeTable(ast.TableName(None, "", 0), ("defaults", "generated"), 0, position)
     )
@@ -106,6 +108,7 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
         raise ProgramLimitExceededError(f"cannot partition using more than {MAX_INDEX_COLUMNS} columns")
     if written.strategy == "list" and len(written.columns) > 1:
         raise InvalidObjectDefinitionError('cannot use "list" partition strategy with more than one column')
+    refuse_no_inherit(table)
     row = ColumnIds().of_table(table, table.name)
     keys: list[str] = []
     for column in written.columns:
@@ -137,9 +140,15 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
     return with_own_rules(replace(table, partitioning=Partitioning(written.strategy, tuple(keys))))
 
 
+def refuse_no_inherit(table: Table) -> None:
+    """Raises `InvalidTableDefinitionError` if a partitioned table has a check that its partitions would not get."""
+    if any(check.no_inherit for check in table.checks):
+        raise InvalidTableDefinitionError(f'cannot add NO INHERIT constraint to partitioned table "{table.name}"')
+
+
 def check_attachment(action: ast.AttachPartition | ast.DetachPartition, parent: Table, tables: TableNames) -> None:
     """Check what the catalog alone tells about an ATTACH or a DETACH."""
-    _check_parent(parent, InvalidObjectDefinitionError(f'table "{parent.name}" is not partitioned'))
+    _check_parent(parent, WrongObjectTypeError(f'table "{parent.name}" is not partitioned'))
     table = tables.find(action.partition)
     if isinstance(action, ast.DetachPartition):
         if table.partition is None or table.partition.parent != parent.key:
@@ -186,7 +195,11 @@ def _check_column(wanted: Column, parent: Table, table: Table) -> None:
         raise CollationMismatchError(f'child table "{table.name}" has different collation for column "{name}"')
     if (own.type, own.domain and own.domain.oid) != (wanted.type, wanted.domain and wanted.domain.oid):
         raise DatatypeMismatchError(f'child table "{table.name}" has different type for column "{name}"')
-    if wanted.not_null > own.not_null or wanted.refuses_null > own.refuses_null:
+    if wanted.refuses_null and (found := own.null_constraint) and (found.no_inherit or wanted.not_null > own.not_null):
+        kind = "non-inherited" if found.no_inherit else "NOT VALID"
+        message = f'constraint "{found.name}" conflicts with {kind} constraint on child table "{table.name}"'
+        raise InvalidObjectDefinitionError(message)
+    if wanted.refuses_null > own.refuses_null:
         raise DatatypeMismatchError(f'column "{name}" in child table must be marked NOT NULL')
     if (wanted.generated is None) != (own.generated is None):
         raise DatatypeMismatchError(
@@ -305,6 +318,7 @@ def attach(table: Table, parent_table: Table, bound: ast.PartitionBound, context
                 message = f'{what} "{leaf.table.name}" {verb} violated by some row'
                 raise CheckViolationError(message, subject=ErrorSubject(leaf.table.name))
     inherit(table, None, context)
+    follow_identities(table, context)
     for below in current(table, context).descendants():
         check_referenced(below, context)
         if on_commit is OnCommit.DROP:
@@ -342,6 +356,7 @@ def detach(table: Table, context: ExecutionContext) -> None:
     copy_triggers(parent.table.triggers, replace(parent.table, triggers=()), node.descendants(), context)
     touch(node.descendants(), context)
     put_table(context.transaction, replace(current(table, context).table, partition=None))
+    follow_identities(table, context)
     _revise(current(parent.table, context), context)
 
 

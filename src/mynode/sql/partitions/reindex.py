@@ -19,7 +19,7 @@ from mynode.relation.catalog import current_table, put_table
 from mynode.relation.extensions import Additions
 from mynode.relation.index_build import create_index, drop_index, unfinished
 from mynode.relation.names import is_temporary
-from mynode.relation.roles import MAINTAIN, OWNERSHIP
+from mynode.relation.roles import MAINTAIN
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import NO_ID, Index, Table
 from mynode.sql import plan
@@ -120,7 +120,8 @@ def _named_tables(statement: ast.Reindex, tables: TableNames) -> list[Table]:
         raise FeatureNotSupportedError("can only reindex the currently open database")
     if kind == "schema" and name.name not in (*catalog.schemas, "pg_catalog", "information_schema"):
         raise InvalidSchemaNameError(f'schema "{name.name}" does not exist', position=name.position)
-    tables.need(OWNERSHIP, catalog.schemas.get(name.name, catalog.here) if kind == "schema" else catalog.here)
+    place = catalog.schemas.get(name.name, catalog.here) if kind == "schema" else catalog.here
+    tables.need(MAINTAIN, place)
     return [
         tables.known(table.key)
         for table in catalog.tables.values()

@@ -18,6 +18,7 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
     UndefinedColumnError,
+    UndefinedObjectError,
     UndefinedTableError,
     UndefinedTypeError,
 )
@@ -90,8 +91,15 @@ ANY_ELEMENT: Final = 2283
 ANY_ELEMENTS: Final = {ANY_ELEMENT: "anyelement", 2776: "anynonarray", 3500: "anyenum"}
 ANY_COMPATIBLES: Final = {5077: "anycompatible", 5079: "anycompatiblenonarray"}
 ANY_ARRAYS: Final = {2277: "anyarray", 5078: "anycompatiblearray"}
-ANY_RANGES: Final = {3831: "anyrange", 4537: "anymultirange"}
+ANY_RANGES: Final = {
+    3831: "anyrange",
+    4537: "anymultirange",
+    5080: "anycompatiblerange",
+    4538: "anycompatiblemultirange",
+}
 POLYMORPHIC: Final = ANY_ELEMENTS | ANY_COMPATIBLES | ANY_ARRAYS | ANY_RANGES
+COMPATIBLE: Final = frozenset(oid for oid, name in POLYMORPHIC.items() if "compatible" in name)
+"""The family of `anycompatible`. The other polymorphic types are that of `anyelement`."""
 PSEUDO_TYPES: Final = {
     **POLYMORPHIC,
     VOID.oid: "void",
@@ -105,10 +113,11 @@ _Convert: TypeAlias = Callable[[Value, ExecutionContext], Value]
 
 
 class TypeOf(Frozen):
-    """`table.column%TYPE` or `table%ROWTYPE`."""
+    """`table.column%TYPE` or `table%ROWTYPE`. With `[]` after it, it `is_array`."""
 
     names: tuple[str, ...]
     is_row: bool
+    is_array: bool = False
 
 
 WrittenType: TypeAlias = ast.TypeName | TypeOf
@@ -345,13 +354,26 @@ def _of_column(column: Column | ViewColumn) -> DataType:
 # --- types as they are written ----------------------------------------------------------------------------------------
 
 
+def array_type(element: DataType, catalog: Catalog) -> DataType:
+    """The type of arrays of this type, or the type itself if it is one. Raises `UndefinedObjectError`."""
+    if element.type.element is not None:
+        return element
+    if element.domain is not None:
+        return referenced_type(element.domain.array_oid, catalog)
+    if element.type is RECORD or (found := array_of(element.declared)) is None:
+        raise UndefinedObjectError(f"could not find array type for data type {element.type}")
+    return DataType(found)
+
+
 def written_type(written: WrittenType, catalog: Catalog) -> DataType:
     """The type of a variable. Raises `SqlError` if there is no such type."""
     key = (DataType, written, isinstance(written, ast.TypeName) and written.is_built_in, search_path())
     found: DataType | None = plans_of(catalog).get(key)
     if found is None:
         use_types(catalog)
-        if isinstance(written, TypeOf) and not written.is_row:
+        if isinstance(written, TypeOf) and written.is_array:
+            found = array_type(written_type(TypeOf(written.names, written.is_row), catalog), catalog)
+        elif isinstance(written, TypeOf) and not written.is_row:
             found = _of_column(_column(written, catalog))
         elif isinstance(written, ast.TypeName) and written.arguments:
             found = DataType(resolve_type(written))

@@ -41,6 +41,7 @@ from mynode.sql.routines.bound_bodies import defined_body, sql_in
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
     ANY_RANGES,
+    COMPATIBLE,
     POLYMORPHIC,
     TRIGGER,
     reference_to,
@@ -284,7 +285,8 @@ def _check_types(routine: Routine, catalog: Catalog) -> None:
     results = [routine.result, *(each.type for each in routine.outputs)]
     if any(
         not set(results).isdisjoint(kinds) and set(routine.signature).isdisjoint(kinds)
-        for kinds in (POLYMORPHIC, ANY_RANGES)
+        for types in (POLYMORPHIC.keys(), ANY_RANGES.keys())
+        for kinds in (types & COMPATIBLE, types - COMPATIBLE)
     ):
         detail = "A function with a polymorphic result needs at least one polymorphic input."
         raise InvalidFunctionDefinitionError("cannot determine result data type", detail=detail)

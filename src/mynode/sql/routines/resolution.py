@@ -58,8 +58,8 @@ from mynode.sql.plan.expressions import Call, Constant, Expression
 from mynode.sql.routines.built_ins import built_ins, searched
 from mynode.sql.routines.data_types import (
     ANY_ARRAYS,
-    ANY_COMPATIBLES,
     ANY_RANGES,
+    COMPATIBLE,
     POLYMORPHIC,
     PSEUDO_TYPES,
     TRIGGER,
@@ -101,7 +101,6 @@ _ELEMENTS_OF: Final = {2277: 2283, 5078: 5077}
 _CITEXT: Final = replace(CITEXT, category=Category.STRING)
 _GIVE_NAMES: Final = ("current_user", "current_role", "session_user", "current_database", "current_catalog")
 """Elsewhere their results stay texts, because in a CASE or UNION, a `name` would cut the other values."""
-_COMPATIBLE: Final = (*ANY_COMPATIBLES, 5078)
 
 
 def named(schema: str | None, name: str, catalog: Catalog) -> list[Routine]:
@@ -441,18 +440,24 @@ def arranged(routine: Routine, node: ast.FunctionCall, given: Sequence[SqlType],
     actual = [(parameters[ordinal], type_) for ordinal, type_ in zip(ordinals, given, strict=True)]
     actual += [(each, _default(each).type) for each in missing if each.type in POLYMORPHIC]
     elements = _polymorphic(actual, gathers=gathers)
-    singles = {range_within(type_.base) for each, type_ in actual if each.type in ANY_RANGES and type_ is not UNKNOWN}
-    if elements is None or len(singles) > 1:
+    ranges = {
+        (each.type in COMPATIBLE, range_within(type_.base))
+        for each, type_ in actual
+        if each.type in ANY_RANGES and type_ is not UNKNOWN
+    }
+    if elements is None or len(singles := dict(ranges)) < len(ranges):
+        return None
+    if (fixed := singles.get(True)) and fixed.subtype != elements[True].base:  # Its bounds cannot be cast.
         return None
 
     def type_of(reference: TypeReference) -> DataType | None:
         if reference not in POLYMORPHIC:
             return DataType(ANY) if reference == ANY.oid else referenced_type(reference, catalog)
         if reference in ANY_RANGES:
-            single = next(iter(singles), None)
+            single = singles.get(reference in COMPATIBLE)
             is_multi = "multi" in PSEUDO_TYPES[reference]
             return None if single is None else DataType(multirange_of(single) if is_multi else single)
-        element = elements.get(reference in _COMPATIBLE)
+        element = elements.get(reference in COMPATIBLE)
         found = element and (array_of(element) if reference in ANY_ARRAYS else element)
         if found is not None and found.domain is not None:
             return referenced_type(found.domain.oid, catalog)
@@ -483,7 +488,7 @@ def _polymorphic(actual: Sequence[tuple[Parameter, SqlType]], *, gathers: bool) 
         if parameter.type not in POLYMORPHIC:
             continue
         type_ = given
-        name, is_compatible = PSEUDO_TYPES[parameter.type], parameter.type in _COMPATIBLE
+        name, is_compatible = PSEUDO_TYPES[parameter.type], parameter.type in COMPATIBLE
         if type_ is not UNKNOWN and parameter.type in ANY_ARRAYS and not (gathers and parameter.mode == "v"):
             if type_.element is None:
                 return None

@@ -177,7 +177,7 @@ def whole[T](text: str, parse: Callable[[Cursor], T]) -> T:
 
 def parse_type_text(text: str) -> WrittenType:
     """The type of a variable."""
-    return whole(text, _type)
+    return whole(text, lambda cursor: _type(cursor, of_variable=True))
 
 
 def parse_signature_text(text: str) -> Signature:
@@ -282,8 +282,8 @@ def _language(cursor: Cursor) -> str:
     return (cursor.advance() if cursor.symbol == STRING else cursor.word("a language")).value.lower()
 
 
-def _type(cursor: Cursor) -> WrittenType:
-    """A type, `[table.]name%TYPE` or `table%ROWTYPE`."""
+def _type(cursor: Cursor, *, of_variable: bool = False) -> WrittenType:
+    """A type, `[table.]name%TYPE` or `table%ROWTYPE`. For a variable, `ARRAY` or brackets can follow those."""
     if cursor.following.symbol == "%":
         names = [cursor.word("a name").value]
     else:
@@ -294,7 +294,11 @@ def _type(cursor: Cursor) -> WrittenType:
         if cursor.accept("."):
             names.append(cursor.word("a column name").value)
     cursor.expect("%")
-    return TypeOf(tuple(names), _expect(cursor, "type", "rowtype") == "rowtype")
+    is_row, is_array = _expect(cursor, "type", "rowtype") == "rowtype", of_variable and cursor.accept("ARRAY")
+    while of_variable and cursor.accept("["):
+        cursor.accept(INTEGER)
+        is_array = bool(cursor.expect("]"))
+    return TypeOf(tuple(names), is_row, is_array)
 
 
 _MODES: Final = {"in": "i", "out": "o", "inout": "b", "variadic": "v"}

@@ -131,12 +131,14 @@ def plan_alter_table(
 
 
 def _pass_of(action: ast.TableAlteration) -> int:
-    """As in PostgreSQL, drops come first, then changes of types, then new columns, and then the rest."""
+    """As in PostgreSQL, drops come first, then changes of types, then new columns, the rest, and foreign keys."""
     match action:
         case ast.DropColumn() | ast.DropConstraint() | ast.DropExpression():
             return 0
         case ast.SetDefault(default=None) | ast.SetNotNull(not_null=False) | ast.SetIdentity(identity=None):
             return 0
+        case ast.AddConstraint(ast.ForeignKey()):
+            return 4
     return 1 if isinstance(action, ast.SetType) else 2 if isinstance(action, ast.AddColumn) else 3
 
 
@@ -370,7 +372,7 @@ class _Alteration:
         self._drop_references(f"column {name} of table {shown(table.key)}", cascade=action.cascade)
 
     def _release_in_partitions(self, name: str, sequences: set[int]) -> None:
-        """The partitions lose this column too, so its defaults there do not keep its sequences alive."""
+        """The partitions lose this column or its identity too, so they do not keep its sequences alive."""
         for below in partitions.with_partitions(self._before, self._tables)[1:]:
             table = self._others.get(below.key, below)
             columns = tuple(
@@ -502,10 +504,14 @@ class _Alteration:
             if not action.if_exists:
                 raise PrerequisiteStateError(f"{what} is not an identity column", position=action.column.position)
             self._tables.skip(f"{what} is not an identity column")
+        elif self._table.partition is not None and partitions.is_inherited(column, self._table):
+            raise InvalidTableDefinitionError("cannot change identity column of a partition")
         elif action.options is not None:
             raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
         elif action.identity is None:
             self._dropped_sequences += [] if column.sequence is None else [(column.sequence, False)]
+            if column.sequence is not None and self._table.partitioning is not None:
+                self._release_in_partitions(column.name, {column.sequence.id})
             self._change_column(ordinal, replace(column, identity=None, sequence=None))
         else:
             self._change_column(ordinal, replace(column, identity=action.identity))
@@ -615,7 +621,7 @@ class _Alteration:
                 self._table = replace(table, checks=(*table.checks, check))
                 self._checks += [] if check.not_valid else [check.name]
             case ast.ForeignKey():
-                parent = parent_of(table, constraint, self._tables)
+                parent = parent_of(replace(table, indexes=(*table.indexes, *self._indexes)), constraint, self._tables)
                 foreign_key = define_foreign_key(constraint, table, parent, taken)
                 foreign_key = replace(foreign_key, not_valid=foreign_key.not_valid or constraint.not_valid)
                 self._table = replace(table, foreign_keys=(*table.foreign_keys, foreign_key))

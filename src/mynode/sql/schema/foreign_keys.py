@@ -83,7 +83,7 @@ def define_foreign_key(
         left, right = table.columns[own], parent.columns[other]
         if not can_refer(left.type, right.type):
             raise incompatible(name, left, right, constraint.position)
-    to_set = _ordinals(table, constraint.set_columns)
+    to_set = dict.fromkeys(_ordinals(table, constraint.set_columns, may_repeat=True))
     if not set(to_set) <= set(columns):
         raise InvalidColumnReferenceError("the columns of ON DELETE SET must be a part of the foreign key")
     actions = constraint.on_delete, constraint.on_update

@@ -63,14 +63,16 @@ def _with_options(
     increment = numbers.get("increment") or sequence.increment
     if numbers.get("increment") == 0:
         raise _invalid("INCREMENT must not be zero", options)
-    before, now = _usual_bounds(sequence.type, sequence.increment), _usual_bounds(type_, increment)
-    bounds = []
+    bounds, limits = [], _limits(type_)
     for ordinal, (word, bound) in enumerate((("minvalue", sequence.minimum), ("maxvalue", sequence.maximum))):
-        given = numbers.get(word)
-        if given is not None and not -MOST[type_] - 1 <= given <= MOST[type_]:
-            raise _invalid(f"{word.upper()} ({given}) is out of range for sequence data type {type_}", options)
-        follows = is_new or word in numbers or (type_ is not sequence.type and bound == before[ordinal])
-        bounds.append(given if given is not None else now[ordinal] if follows else bound)
+        if (given := numbers.get(word)) is not None:
+            bounds.append(given)
+        elif not is_new and options.type is not None and bound == _limits(sequence.type)[ordinal]:
+            bounds.append(limits[ordinal])
+        else:
+            bounds.append(_usual_bounds(type_, increment)[ordinal] if is_new or word in numbers else bound)
+        if not limits[0] <= bounds[-1] <= limits[1]:
+            raise _invalid(f"{word.upper()} ({bounds[-1]}) is out of range for sequence data type {type_}", options)
     minimum, maximum = bounds
     if minimum >= maximum:
         raise _invalid(f"MINVALUE ({minimum}) must be less than MAXVALUE ({maximum})", options)
@@ -92,6 +94,10 @@ def _with_options(
         cycles=cycles,
         cache=cache,
     )
+
+
+def _limits(type_: SqlType) -> tuple[int, int]:
+    return -MOST[type_] - 1, MOST[type_]
 
 
 def _usual_bounds(type_: SqlType, increment: int) -> tuple[int, int]:

@@ -18,6 +18,7 @@ from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn
 from mynode.sql.planning.stored_selects import binding
 from mynode.sql.syntax import ast
+from mynode.values.types import TEXT
 
 _EVENTS = ("INSERT", "UPDATE", "DELETE")
 _NOT_SINGLE = "that do not select from a single table or view"
@@ -77,9 +78,9 @@ def _level(view: View, catalog: Catalog) -> Level | str:
     items = tuple(each for item in select.items for each in _expressions_of(item, named))
     if below is None or below.query is not None or len(items) != len(view.columns):
         return _NOT_SINGLE
-    row = ids.of_table(below, below.name)
+    row, row_key = ids.of_table(below, below.name), ids.column("(key)", TEXT, nullable=False)
     try:  # The view is valid, so only these functions can make a row's binder fail.
-        with binding(view, named, below, row, inner, ids) as binder:
+        with binding(view, named, below, row, inner, ids, row_key) as binder:
             plain = [_without_own_cast(item, binder, row, below) for item in items]
             values = list(map(binder.bind, plain))
     except GroupingError, WindowingError, FeatureNotSupportedError:

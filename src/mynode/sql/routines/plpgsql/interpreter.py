@@ -53,7 +53,7 @@ from mynode.values.portions import joined
 from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.text import format_text
-from mynode.values.types import BIGINT, BOOLEAN, BPCHAR, INET, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
+from mynode.values.types import BIGINT, BOOLEAN, BPCHAR, INET, OID, RECORD, REFCURSOR, TEXT, VOID, Row, SqlType, Value
 
 _Jump: TypeAlias = nodes.Exit | nodes.Return | None
 _FIRST_ROWS: Final = 10
@@ -254,6 +254,10 @@ class Interpreter:
 
     def _diagnostics(self, node: nodes.Diagnostics) -> None:
         texts = {"pg_context": self._frame.activation.stack()}
+        numbers = {
+            "row_count": (self._row_count, BIGINT),
+            "pg_routine_oid": (self._routine.id and self._routine.oid, OID),
+        }
         if node.is_stacked:
             error = self._being_handled("GET STACKED DIAGNOSTICS")
             subject = error.subject or ErrorSubject(schema=None)
@@ -271,7 +275,7 @@ class Interpreter:
             }
             texts.update((item, text or "") for item, text in known.items())
         for target, item in node.items:
-            self._variables.assign(target, *((self._row_count, BIGINT) if item == "row_count" else (texts[item], TEXT)))
+            self._variables.assign(target, *(numbers.get(item) or (texts[item], TEXT)))
 
     # --- conditions and loops -----------------------------------------------------------------------------------------
 

@@ -23,11 +23,15 @@ TRIGGER_VARIABLES: Final = (
 """What a trigger function has instead of parameters."""
 
 
+type TypeOfVariable = tuple[int, tuple[str, ...], bool]
+"""`other.field%TYPE`: the slot of the other variable, the fields, and whether `[]` follows."""
+
+
 class Variable(Frozen):
-    """A variable. `type` is None if it does not come from a declaration, and the slot of another for `other%TYPE`."""
+    """A variable. `type` is None if it does not come from a declaration."""
 
     name: str
-    type: WrittenType | tuple[int, tuple[str, ...]] | None = None
+    type: WrittenType | TypeOfVariable | None = None
     default: Sql | None = None
     is_constant: bool = False
     not_null: bool = False

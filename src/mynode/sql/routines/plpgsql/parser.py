@@ -36,7 +36,7 @@ from mynode.values.types import VOID
 
 _LEVELS: Final = ("debug", "log", "info", "notice", "warning", "exception")
 _OPTIONS: Final = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
-_CURRENT_ITEMS: Final = ("row_count", "pg_context")
+_CURRENT_ITEMS: Final = ("row_count", "pg_context", "pg_routine_oid")
 _STACKED_ITEMS: Final = (
     "returned_sqlstate", "message_text", "pg_exception_detail", "pg_exception_hint", "pg_exception_context",
     "column_name", "constraint_name", "pg_datatype_name", "table_name", "schema_name", "pg_context",
@@ -282,10 +282,10 @@ class _Parser:
             targets.append(self._target())
         return tuple(targets)
 
-    def _type(self, *ends: str) -> WrittenType | tuple[int, tuple[str, ...]]:
+    def _type(self, *ends: str) -> WrittenType | nodes.TypeOfVariable:
         written = parse_type_text(self._text_of(self._skip_to(ends)))
-        if isinstance(written, TypeOf) and not written.is_row:
-            return self._variable(list(written.names)) or written
+        if isinstance(written, TypeOf) and not written.is_row and (found := self._variable(list(written.names))):
+            return *found, written.is_array
         return written
 
     def _declaration(self, scope: Container[str]) -> list[int]:

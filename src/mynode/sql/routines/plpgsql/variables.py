@@ -10,7 +10,7 @@ from mynode.relation.routines import Routine
 from mynode.sql.binding.names import use_types
 from mynode.sql.functions.arrays import with_element
 from mynode.sql.functions.json_path_changes import assigning
-from mynode.sql.routines.data_types import TRIGGER, DataType, field_types, kept_type, record_type
+from mynode.sql.routines.data_types import TRIGGER, DataType, array_type, field_types, kept_type, record_type
 from mynode.sql.routines.embedded_sql import Sql, check_field
 from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import extra_checks, nodes
@@ -114,11 +114,12 @@ class Variables:
         """Run the declaration of a variable."""
         frame, variable = self._frame, self._variables[slot]
         if isinstance(variable.type, tuple):
-            other, fields = variable.type
+            other, fields, is_array = variable.type
             type_ = self._declared[other]
             for field in fields:
                 check_field(self._variables[other].name, type_.type, field)
                 type_ = type_.fields[type_.names.index(field)]
+            type_ = array_type(type_, frame.context.unrecorded_catalog()) if is_array else type_
         else:
             type_ = frame.declared_type(slot, variable.type or unreachable("it is declared"))
             type_ = type_.collated(self._layout.collation) if isinstance(variable.type, ast.TypeName) else type_

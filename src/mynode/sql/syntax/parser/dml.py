@@ -179,9 +179,25 @@ def _parse_assignments(cursor: Cursor) -> list[ast.Assignment | ast.RowAssignmen
         cursor.expect(")")
         return [ast.RowAssignment(columns, query)]
     values = parse_list(cursor, _parse_value)
+    if is_row and any(isinstance(value, ast.WholeRow) for value in values):
+        return [ast.RowAssignment(columns, _as_query(values, position))]
     if len(values) != len(columns):
         raise SqlSyntaxError("number of columns does not match number of values", position=position)
     return [ast.Assignment(column, value) for column, value in zip(columns, values, strict=True)]
+
+
+def _as_query(values: tuple[ast.Expression | ast.Default, ...], position: int) -> ast.Query:
+    """`ROW(t.*, 1)` as `SELECT t.*, 1`, because only the planner knows how many values that is."""
+    items: list[ast.SelectItem] = []
+    for value in values:
+        if isinstance(value, ast.Default):
+            raise SqlSyntaxError("DEFAULT cannot stand beside a *", position=value.position)
+        items.append(
+            ast.Star(value.table, value.position)
+            if isinstance(value, ast.WholeRow)
+            else ast.SelectExpression(value, None, value.position)
+        )
+    return ast.Query(ast.Select(tuple(items), (), None, (), None, False, position), (), None, None, (), position)
 
 
 def _parse_assignment(cursor: Cursor) -> ast.Assignment:

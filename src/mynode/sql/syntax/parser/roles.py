@@ -178,6 +178,10 @@ def parse_default_privileges(cursor: Cursor, position: int) -> ast.DefaultPrivil
             schemas += _parse_roles(cursor)
 
     def future(cursor: Cursor) -> ast.GrantedObjects:
+        if cursor.token.value == "large":
+            cursor.advance()
+            cursor.expect_word("OBJECTS")
+            return ast.GrantedObjects("LARGE OBJECT", None, schemas)
         return ast.GrantedObjects(_parse_plural(cursor), None, schemas)
 
     grant = _parse_grant(cursor, future)

@@ -10,6 +10,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.maintenance import parse_qualified_column
 from mynode.sql.syntax.parser.names import parse_cascade, parse_table, parse_tables, parse_type
+from mynode.sql.syntax.parser.refused import WithoutEffect
 from mynode.sql.syntax.parser.roles import at_owner, parse_owner
 from mynode.sql.syntax.tokens import INTEGER
 
@@ -44,6 +45,8 @@ def parse_alter_sequence(cursor: Cursor, position: int) -> ast.AlterSequence | a
         name = cursor.name("a sequence name")
         change = ast.RenameTable(ast.Identifier(name.value, name.position), start)
     elif cursor.accept("SET"):
+        if cursor.token.value in ("logged", "unlogged"):
+            raise WithoutEffect("ALTER SEQUENCE")
         if cursor.token.value != "schema":
             raise cursor.error("SCHEMA")
         cursor.advance()
