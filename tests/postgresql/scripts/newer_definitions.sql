@@ -33,6 +33,8 @@ DROP TABLE p
 INSERT INTO p2 (k) VALUES (2)
 --> ERROR 23502
 
+CREATE DOMAIN given AS int
+
 -- One ALTER TABLE can add a key and a reference to it.
 CREATE TABLE t (id int, up int)
 ALTER TABLE t ADD FOREIGN KEY (up) REFERENCES t (id), ADD UNIQUE (id)
