@@ -13,6 +13,8 @@
 
 (def faults (keys nemesis/faults))
 
+(defn- internal-errors [log] (checker/log-file-pattern #"internal error|Traceback" log))
+
 (defn mynode-test
   "The test that these options describe."
   [{:keys [workload rate time-limit nodes local] :as opts}]
@@ -35,7 +37,8 @@
                                        :sqlstates client/checker
                                        :nemesis nemesis/checker
                                        :perf (checker/perf)
-                                       :internal-errors (checker/log-file-pattern #"internal error|Traceback" "node.log")})
+                                       :internal-errors (internal-errors "node.log")
+                                       :proxy-errors (if (:proxy opts) (internal-errors "proxy.log") (checker/unbridled-optimism))})
             :generator (gen/phases
                          (->> generator
                               (gen/stagger (/ rate))
@@ -54,6 +57,7 @@
     :validate [(partial every? (set faults)) (str "must be of " (str/join "," (map name faults)))]]
    [nil "--local" "The nodes are network namespaces of this machine; see bin/local."]
    [nil "--nemesis-interval SECONDS" "Time between two faults." :default 5 :parse-fn parse-long]
+   [nil "--proxy" "Clients connect through `mynode proxy`, which runs on each machine."]
    [nil "--rate HZ" "Operations a second." :default 100 :parse-fn parse-long]
    [nil "--wheel FILE" "The wheel of MyNode to install, without --local; `pip wheel --no-deps .` builds it."]])
 

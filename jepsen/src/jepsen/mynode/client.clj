@@ -1,5 +1,5 @@
 (ns jepsen.mynode.client
-  "A client that talks to one node by PostgreSQL's JDBC driver."
+  "A client that talks to one node, or to the proxy on its machine, by PostgreSQL's JDBC driver."
   (:require [clojure.string :as str]
             [jepsen [checker :as checker]
                     [client :as client]
@@ -9,11 +9,12 @@
   (:import (java.sql Connection SQLException)))
 
 (def port 9601)
+(def proxy-port 5432)
 
 (defn connect
   "A connection to this node only, so that each node is tested."
-  (^Connection [node] (connect node "serializable"))
-  (^Connection [node level]
+  (^Connection [node] (connect node port "serializable"))
+  (^Connection [node port level]
    (jdbc/get-connection {:dbtype "postgresql" :dbname "mynode" :host node :port port :user "mynode"
                          :connectTimeout 3 :socketTimeout 10
                          :options (str "-c default_transaction_isolation=" (str/replace level " " "\\ "))})))
@@ -58,7 +59,7 @@
   (invoke! [_ test op]
     (try
       (when (or (nil? @conn) (.isClosed ^Connection @conn))
-        (reset! conn (connect node (:level test "serializable"))))
+        (reset! conn (connect node (if (:proxy test) proxy-port port) (:level test "serializable"))))
       (try (run @conn test op)
            (catch SQLException e (outcome op e))
            (catch clojure.lang.ExceptionInfo e ; next.jdbc could not roll back either

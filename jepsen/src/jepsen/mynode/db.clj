@@ -6,7 +6,7 @@
                     [db :as db]
                     [util :as util]]
             [jepsen.control.util :as cu]
-            [jepsen.mynode.client :refer [connect port rows]]))
+            [jepsen.mynode.client :refer [connect port proxy-port rows]]))
 
 (def root "/opt/mynode-jepsen")
 (def disk-size "32M")
@@ -56,6 +56,18 @@
   [node signal & options]
   (c/exec :start-stop-daemon :--stop :--oknodo :--name :mynode :--pidfile (file node "pid") :--signal signal options))
 
+(defn start-proxy!
+  "Starts a proxy on the node's machine, as if an application ran there. It is cut off with that machine, but outlives the node."
+  [test node]
+  (cu/start-daemon! {:chdir (home node) :logfile (file node "proxy.log") :pidfile (file node "proxy.pid") :match-executable? false}
+                    mynode :proxy :--listen (str "0.0.0.0:" proxy-port) :--insecure (map address (:nodes test))))
+
+(defn proxy-files
+  "The proxy's log, and its metrics, which count the sessions that have moved and the transactions that were replayed."
+  [node]
+  (util/meh (cu/write-file! (slurp (str "http://" node ":" proxy-port "/metrics")) (file node "proxy.metrics")))
+  {(file node "proxy.log") "proxy.log" (file node "proxy.metrics") "proxy.metrics"})
+
 (defn persist
   "Calls `f` until it does not throw, for up to three minutes."
   [f]
@@ -86,8 +98,12 @@
     (cu/write-file! "+0" (file node "clock"))
     (configure! test node (@ids node) (into (sorted-map) (map (juxt val key)) @ids))
     (db/start! this test node)
-    (await-node node))
+    (await-node node)
+    (when (:proxy test)
+      (start-proxy! test node)
+      (persist #(.close (connect node proxy-port "serializable")))))
   (teardown! [this test node]
+    (c/exec :start-stop-daemon :--stop :--oknodo :--name :mynode :--pidfile (file node "proxy.pid") :--signal "KILL")
     (db/kill! this test node)
     (util/meh (c/exec :umount (file node "data")))
     (c/exec :rm :-rf (home node)))
@@ -116,6 +132,6 @@
   (primaries [_ {:keys [nodes]}] (or (seq (filter leader? nodes)) (take 1 nodes)))
 
   db/LogFiles
-  (log-files [_ _test node] {(file node "log") "node.log"}))
+  (log-files [_ test node] (merge {(file node "log") "node.log"} (when (:proxy test) (proxy-files node)))))
 
 (defn db [nodes] (->MyNode (atom (zipmap nodes (rest (range))))))
