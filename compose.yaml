@@ -1,6 +1,7 @@
-# Five nodes, each with a volume of its own, on the host's ports 9601 to 9605:
+# Five nodes, each with a volume of its own, on the host's ports 9601 to 9605, and their proxy on 9599:
 #
 #     docker compose up --build
+#     psql postgresql://mynode@127.0.0.1:9599/mynode
 #     docker compose exec node1 mynode sql node1:9601 node2:9601 node3:9601 node4:9601 node5:9601
 #
 # From the host, `make sql` and grpcurl work as with `make cluster`. What changes members or leader needs the cluster's
@@ -48,6 +49,11 @@ services:
         from mynode.base.security.cluster_token import ClusterToken
         ClusterToken.make(Path("/etc/mynode/cluster-token"))
     volumes: ["token:/etc/mynode"]
+  proxy:
+    <<: *node
+    # It uses the nodes' port, so that it has their health check.
+    command: [proxy, --listen, "0.0.0.0:9601", --insecure, "node1:9601", "node2:9601", "node3:9601", "node4:9601", "node5:9601"]
+    ports: ["127.0.0.1:9599:9601"]
   node1:
     <<: *node
     environment: {<<: *environment, MYNODE_NODE_ID: 1}

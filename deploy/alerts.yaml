@@ -1,5 +1,6 @@
 # Alert rules for Prometheus. Name this file in `rule_files`, and scrape /metrics on the port of every node with the job
-# `mynode`. docs/operations.md says what to do about each of them.
+# `mynode`, and on that of every proxy with the job `mynode-proxy`.
+# docs/operations.md says what to do about each of them.
 groups:
   - name: mynode
     rules:
@@ -71,3 +72,23 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations: {summary: "Statements fail on {{ $labels.instance }} for reasons that are not theirs"}
+  - name: mynode-proxy
+    rules:
+      - alert: MyNodeProxyDown
+        expr: up{job="mynode-proxy"} == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "The proxy {{ $labels.instance }} does not answer"}
+      - alert: MyNodeProxyCutOff
+        expr: mynode_proxy_ready == 0
+        for: 15s
+        labels: {severity: critical}
+        annotations: {summary: "The proxy {{ $labels.instance }} reaches no node with a leader"}
+      - alert: MyNodeProxyClosesSessions
+        expr: increase(mynode_proxy_closed_total[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Clients of {{ $labels.instance }} have lost their connections, because their sessions could not move"}
+      - alert: MyNodeProxyCannotReplay
+        expr: increase(mynode_proxy_replays_total{result="impossible"}[10m]) > 0
+        labels: {severity: warning}
+        annotations: {summary: "Transactions behind {{ $labels.instance }} got 40001, because they were beyond the bounds of a replay"}

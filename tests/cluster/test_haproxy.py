@@ -13,7 +13,7 @@ import pytest
 import trio
 
 from mynode.cluster.admin.certificates import create_ca, create_client, create_node
-from mynode.session import backends
+from mynode.session.backends import PIDS_PER_NODE
 from mynode.testing.cluster import free_addresses
 from tests.support.forked_nodes import real_cluster
 
@@ -41,7 +41,7 @@ async def test_clients_with_certificates_leave_a_frozen_node(tmp_path: Path) -> 
 
     def node_of(connection: psycopg.Connection) -> int:
         (row,) = connection.execute("SELECT pg_backend_pid()")
-        return backends.node_of(row[0])
+        return row[0] // PIDS_PER_NODE + 1
 
     async def log_has(pattern: str) -> None:
         while not re.search(pattern, log.decode()):

@@ -3,13 +3,18 @@
 from __future__ import annotations
 
 import os
+import re
 import signal
 from pathlib import Path
 
+import psycopg
 import pytest
 import trio
 
+from mynode.base.address import Address
 from mynode.cluster.survey import survey
+from mynode.console.proxy import tell_proxy
+from mynode.raft.effects import Role
 from tests.support.launched import TIMEOUT_S, launched
 
 pytestmark = pytest.mark.cluster
@@ -46,6 +51,27 @@ async def test_it_says_how_to_connect_and_ctrl_c_stops_all(tmp_path: Path) -> No
         assert "it restarts" not in cluster.said
         assert "Traceback" not in cluster.said
         assert not any_lives(nodes)
+
+
+async def test_it_starts_a_proxy_and_replicas(tmp_path: Path) -> None:
+    async with launched(tmp_path, forked=True, options=["--replicas", "1"]) as cluster:
+        await cluster.hear("MyNode is ready: 3 nodes and 1 replica")
+        await cluster.hear("grpcurl")
+        (url,) = re.findall(r"psql (\S+)", cluster.said)
+        with await trio.to_thread.run_sync(psycopg.connect, url) as connection:
+            assert connection.execute("SELECT 1").fetchall() == [(1,)]
+            replica, events = cluster.addresses[0].port + 3, []
+
+            async def emit(name: str, data: object) -> None:
+                events.append(data)
+                scope.cancel()
+
+            with trio.CancelScope() as scope:
+                await tell_proxy(Address("127.0.0.1", cluster.base_port - 2), emit)
+            assert sum(events[0]["sessions"].values()) == 1
+        with psycopg.connect(host="127.0.0.1", port=replica, user="mynode") as connection:
+            connection.execute("CREATE TABLE t AS SELECT 1")
+        assert (await survey([Address("127.0.0.1", replica)]))[0].status.role is Role.REPLICA
 
 
 async def test_a_killed_node_comes_back(tmp_path: Path) -> None:

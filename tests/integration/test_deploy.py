@@ -11,10 +11,18 @@ from typing import Any
 from urllib.request import urlopen
 
 import msgspec
+import pytest
+import trio
+import typer
 
 import mynode
 import mynode.config
+from mynode.base.address import Address
+from mynode.base.security.access import parse_target
+from mynode.cli.subcommands import app
 from mynode.config import NodeConfig
+from mynode.proxy.process import ProxyConfig, run_proxy
+from mynode.rpc.bridge import open_bridge
 from tests.support.forked_nodes import running_node
 
 ROOT = Path(__file__).parents[2]
@@ -25,6 +33,24 @@ def metrics_in(text: str) -> set[str]:
     return set(re.findall(r"\b(?:mynode|process)_[a-z_]+", text))
 
 
+async def metrics_of_a_proxy(node: str) -> str:
+    async with open_bridge(), trio.open_nursery() as nursery:
+        address = await nursery.start(run_proxy, ProxyConfig(Address("127.0.0.1", 0), {"": parse_target(node)}))
+        with await trio.to_thread.run_sync(urlopen, f"http://{address}/metrics") as answer:
+            nursery.cancel_scope.cancel()
+            return answer.read().decode()
+
+
+@pytest.mark.parametrize(
+    ("file", "pattern"),
+    [("compose.yaml", r"command: \[proxy, (.*)\]"), ("deploy/mynode-proxy.service", r"mynode proxy (.*)")],
+)
+def test_the_proxy_takes_these_options(file: str, pattern: str) -> None:
+    (found,) = re.findall(pattern, (ROOT / file).read_text("utf-8"))
+    words = re.sub('[",]', "", found).replace("$NODES", "db1:9601").split()
+    typer.main.get_command(app).commands["proxy"].make_context("proxy", words)
+
+
 def test_dashboard_and_alerts_use_metrics_that_exist(tmp_path: Path) -> None:
     dashboard: dict[str, Any] = json.loads((ROOT / "deploy/grafana.json").read_text("utf-8"))
     queries = [target["expr"] for panel in dashboard["panels"] for target in panel["targets"]]
@@ -32,7 +58,7 @@ def test_dashboard_and_alerts_use_metrics_that_exist(tmp_path: Path) -> None:
     assert len(queries) > 10
     assert len(rules) > 5
     with running_node(tmp_path) as address, urlopen(f"http://{address}/metrics") as answer:
-        known = metrics_in(answer.read().decode())
+        known = metrics_in(answer.read().decode()) | metrics_in(trio.run(metrics_of_a_proxy, address))
     assert metrics_in(" ".join((*queries, *rules))) - known == set()
 
 

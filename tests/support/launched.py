@@ -6,7 +6,7 @@ import os
 import signal
 import subprocess
 import sys
-from collections.abc import AsyncIterator
+from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager, suppress
 from multiprocessing.connection import Connection
 from pathlib import Path
@@ -53,19 +53,19 @@ class Launched:
 
 
 def free_base_port() -> int:
-    """The first of three free ports in a row; the one before is free, too, for the console."""
+    """The first of three free ports in a row; those of the proxy, the console and a replica are free, too."""
     while True:
         base_port = free_addresses(1)[0].port
         with suppress(AddressInUseError):
-            check_addresses_free(local_members(4, base_port - 1).values())
+            check_addresses_free(local_members(6, base_port - 2).values())
             return base_port
 
 
 @asynccontextmanager
-async def launched(directory: Path, *, forked: bool = False) -> AsyncIterator[Launched]:
+async def launched(directory: Path, *, forked: bool = False, options: Sequence[str] = ()) -> AsyncIterator[Launched]:
     """A `forked` launcher starts sooner, but has all modules already: it cannot show that its imports work."""
     base_port = free_base_port()
-    arguments = ["cluster", "--nodes", "3", "--base-port", str(base_port), "--data-dir", str(directory)]
+    arguments = ["cluster", "--nodes", "3", "--base-port", str(base_port), "--data-dir", str(directory), *options]
     ours, theirs = os.pipe()
     process: NodeProcess
     with Connection(theirs) as pipe:

@@ -37,6 +37,7 @@ class ClusterPlan(Frozen):
     directory: Path
     members: Mapping[NodeId, Address]
     replicas: tuple[NodeId, ...] = ()
+    proxy: Address | None = None
 
     def node_directory(self, node_id: NodeId) -> Path:
         """The data directory of one node."""

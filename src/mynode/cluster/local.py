@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sys
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -11,7 +12,8 @@ from typing import TypeAlias
 import trio
 
 from mynode.base.address import Address
-from mynode.base.errors import AddressInUseError, OperationRefusedError
+from mynode.base.errors import AddressInUseError, ConfigError, OperationRefusedError
+from mynode.base.frozen import replace
 from mynode.base.ids import NodeId
 from mynode.base.security.access import parse_target
 from mynode.base.security.cluster_token import ClusterToken
@@ -31,6 +33,8 @@ from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_members
 lazy from mynode.cluster.admin.leader import ask_leader
 lazy from mynode.cluster.admin.members import change_members, wait_for_replica
+lazy from mynode.observability.logging import configure_logging
+lazy from mynode.proxy.process import ProxyConfig, run_proxy
 
 DEFAULT_BASE_PORT = 9601
 DEFAULT_DIRECTORY = Path("data")
@@ -43,30 +47,48 @@ ServeConsole: TypeAlias = Callable[[ClusterPlan, Address, Faults], Awaitable[Non
 
 
 def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path, serve_console: ServeConsole) -> None:
-    """Run the cluster and its console until a signal.
+    """Run the cluster, its console and its proxy until a signal.
 
     Raises `ConfigError`, `DataDirectoryError`, `AddressInUseError`.
     """
     members = local_members(nodes, base_port) | local_members(nodes + replicas, base_port)
     terminal = Terminal(sys.stdout)
-    with open_cluster_directory(directory, members, replicas) as plan:
-        check_addresses_free(plan.addresses)
-        write_node_configs(plan, {"log_format": "console", "max_memory": f"{MEMORY_PERCENT // len(members)}%"})
+    with open_cluster_directory(directory, members, replicas) as opened:
+        check_addresses_free(opened.addresses)
+        plan = replace(opened, proxy=_if_free("proxy", base_port - 2, terminal))
+        # Only this machine reaches the nodes and the proxy, so the proxy's clients may count as local.
+        trust = {} if "MYNODE_CERT_FILE" in os.environ else {"insecure": True}
+        write_node_configs(plan, {"log_format": "console", "max_memory": f"{MEMORY_PERCENT // len(members)}%", **trust})
         terminal.say(f"starting {_size(plan)} with data in {directory}")
-        console = Address("127.0.0.1", base_port - 1)
+        console = _if_free("console", base_port - 1, terminal)
         beside: list[Callable[[Faults], Awaitable[None]]] = [partial(_announce_leader, plan, terminal, console)]
-        try:
-            check_addresses_free([console])
-        except AddressInUseError as error:
-            terminal.say(f"there is no console: {error.message}")
-        else:
+        if console is not None:
             beside.append(partial(serve_console, plan, console))
+        if plan.proxy is not None:
+            beside.append(partial(_serve_proxy, plan, plan.proxy))
         launcher = Launcher(plan, terminal, *beside)
         launcher.fork_nodes()
         trio.run(launcher.run)
 
 
-async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address, _: Faults) -> None:
+def _if_free(what: str, port: int, terminal: Terminal) -> Address | None:
+    try:
+        check_addresses_free([address := Address.parse(f"127.0.0.1:{port}")])
+    except (AddressInUseError, ConfigError) as error:
+        terminal.say(f"there is no {what}: {error.message}")
+        return None
+    return address
+
+
+async def _serve_proxy(plan: ClusterPlan, address: Address, _: Faults) -> None:
+    """In the launcher's process, which has most of its code already."""
+    configure_logging("warning", "console")
+    ca = {name: value for name, value in os.environ.items() if name == "MYNODE_CA"}
+    async with open_bridge():
+        await run_proxy(ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)}))
+
+
+async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address | None, _: Faults) -> None:
     """Wait for a leader, then print how to connect."""
     leader, voters = None, tuple(plan.voters.values())
     with trio.move_on_after(_PATIENCE_S):
@@ -103,7 +125,7 @@ def _size(plan: ClusterPlan) -> str:
     return f"{len(plan.voters)} nodes{replicas}"
 
 
-def _welcome(plan: ClusterPlan, leader: NodeId, console: Address) -> str:
+def _welcome(plan: ClusterPlan, leader: NodeId, console: Address | None) -> str:
     first = plan.addresses[0]
     everyone = ",".join(str(address) for address in plan.addresses)
     shell = f"{_program()} sql"
@@ -114,7 +136,8 @@ def _welcome(plan: ClusterPlan, leader: NodeId, console: Address) -> str:
             "",
             f"MyNode is ready: {_size(plan)}, node {leader} leads. Ctrl-C stops them; the data stays.",
             "",
-            f"  See it work http://{console}",
+            *([f"  See it work http://{console}"] if console else []),
+            *([f"  Any driver  psql postgresql://mynode@{plan.proxy}/mynode"] if plan.proxy else []),
             f"  SQL shell   {shell}",
             f'  Python      mynode.connect("{everyone}")',
             f"  gRPC        grpcurl -plaintext {first} mynode.v1.ClusterService/Status",

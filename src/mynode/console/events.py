@@ -6,6 +6,7 @@
 | `node`    | a node's `address`, and an `error`, or its `status`, `sent`, `totals` and `lease` (`rpc.watch`)     |
 | `faults`  | everything that is broken, see `cluster.faults.Faults.report`                                       |
 | `bank`    | the state of the bank, see `console.bank`                                                           |
+| `proxy`   | its `address`, and an `error`, or its `sessions` by node, its `moves`, and its `replays` by result  |
 | `answer`  | the result or the error of a statement, see `console.answers`                                       |
 | `box`     | whether the SQL box is `busy`; its `transaction`, `database` and `state`, see `console.statements`  |
 | `trouble` | a sentence about an order that was refused                                                          |

@@ -52,6 +52,7 @@ from mynode.console.events import emitter, tell_changes, tell_nodes
 from mynode.console.guard import SameSiteOnly, key_cookie
 from mynode.console.lessons import LESSONS
 from mynode.console.overview import overview
+from mynode.console.proxy import tell_proxy
 from mynode.console.statements import SqlBox
 from mynode.relation.database_names import FIRST_NAME
 from mynode.rpc.bridge import open_bridge
@@ -67,6 +68,7 @@ class Ownership(Frozen):
 
     faults: Faults
     token: ClusterToken
+    proxy: Address | None = None
 
 
 class Resume(msgspec.Struct, tag="resume"):
@@ -156,6 +158,8 @@ class Console:
                 if self._owned is not None:
                     nursery.start_soon(tell_changes, "faults", self._owned.faults.report, emit)
                     nursery.start_soon(tell_changes, "bank", self._bank.report, emit)
+                    if self._owned.proxy is not None:
+                        nursery.start_soon(tell_proxy, self._owned.proxy, emit)
                 async for text in socket.iter_text():
                     try:
                         await _obey(text, box, nursery)
@@ -264,7 +268,7 @@ async def serve_console(
 
 async def serve_local_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:
     """The console of a cluster that this process has started."""
-    owned = Ownership(faults, ClusterToken.read(plan.token_file))
+    owned = Ownership(faults, ClusterToken.read(plan.token_file), plan.proxy)
     await serve_console(",".join(map(str, plan.addresses)), address, owned)
 
 

@@ -54,3 +54,5 @@ export function table(columns, rows) {
   const body = html("tbody", {}, ...rows.map((row) => html("tr", {}, ...row.map(cell))));
   return html("div", { class: "scroll", tabindex: 0 }, html("table", {}, head, body));
 }
+
+export const counted = (count, noun) => `${number(count)} ${noun}${count === 1 ? "" : "s"}`;

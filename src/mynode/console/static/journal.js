@@ -1,6 +1,6 @@
 // Describes events in the cluster in sentences, because an election is too quick to watch.
 
-import { html } from "./dom.js";
+import { counted, html } from "./dom.js";
 
 const KEPT = 30;
 
@@ -16,6 +16,17 @@ export class Journal {
     for (const [begins, { ends }] of this.facts) if (ends && !now.has(begins)) this.#write(ends);
     for (const [begins, { lesson }] of now) if (!this.facts.has(begins)) this.#write(begins, lesson);
     this.facts = now;
+  }
+
+  // Says where sessions have gone between two reports of the proxy.
+  showMoves(before, now) {
+    const moved = now.moves - before.moves;
+    if (!(moved > 0)) return;
+    const gained = Object.keys(now.sessions).filter((node) => now.sessions[node] > (before.sessions[node] ?? 0));
+    const to = gained.length ? ` to ${gained.map((node) => `node ${node}`).join(" and ")}` : "";
+    const replayed = now.replays.same - before.replays.same;
+    const open = replayed ? `, and replayed ${counted(replayed, "open transaction")}` : "";
+    this.#write(`The proxy has moved ${counted(moved, "session")}${to}${open}.`);
   }
 
   #write(sentence, lesson) {
@@ -37,7 +48,7 @@ function facts(nodes, leader, faults) {
     if (getsSnapshot) found.push([`${node} is too far behind for the log, so it gets a copy of all tables.`, "snapshot"]);
     if (status?.disk_full) found.push([`${node} has a full disk, so it cannot store new entries.`]);
   }
-  const voters = nodes.filter(({ status }) => !["learner", "replica"].includes(status?.role));
+  const voters = nodes.filter(({ isVoter }) => isVoter);
   const majority = Math.floor(voters.length / 2) + 1;
   if (leader) {
     found.push([`Node ${leader.number} leads term ${leader.status.term}: a majority voted for it.`, "election"]);

@@ -2,7 +2,7 @@
 
 import { connect } from "./api.js";
 import { Chart } from "./charts.js";
-import { find, number } from "./dom.js";
+import { counted, find, number } from "./dom.js";
 import { showDetails, showExperiments } from "./faults.js";
 import { Journal } from "./journal.js";
 import { Logs } from "./logs.js";
@@ -16,6 +16,7 @@ const numbers = new Map(); // by address
 let faults = { killed: [], paused: [], full: [], cut: [], delayed: [] };
 let session = { breakable: false, addresses: [] };
 let bank = {};
+let proxy = {};
 let lastError = null;
 let broken = null; // why the page has no connection to the console
 let selected = [];
@@ -35,12 +36,16 @@ function members() {
   const known = [...nodes.values()];
   const leaders = known.filter(({ status }) => status?.role === "leader").sort((a, b) => b.status.term - a.status.term);
   const listed = leaders.length && [leaders[0].number, ...leaders[0].status.peers.map((peer) => peer.node_id)];
+  const replicas = known.flatMap(({ status }) => status?.peers ?? []).filter((peer) => peer.is_replica);
   return known
     .filter(({ number: of }) => !listed || listed.includes(of))
     .sort((a, b) => a.number - b.number)
     .map((node) => ({
       ...node,
       isDown: !node.status || isIn(faults.paused, node.number) || isIn(faults.killed, node.number),
+      isVoter: node.status
+        ? !["learner", "replica"].includes(node.status.role)
+        : !replicas.some((peer) => peer.node_id === node.number),
       getsSnapshot: leaders[0]?.status.peers.some((peer) => peer.node_id === node.number && peer.state === "snapshot"),
     }));
 }
@@ -52,7 +57,8 @@ function stateOf({ number: of, status, getsSnapshot, lease }) {
   if (isIn(faults.killed, of)) return ["killed"];
   if (isIn(faults.paused, of)) return ["paused"];
   if (!status) return ["no answer"];
-  const special = status.disk_full ? " · disk full" : getsSnapshot ? " · snapshot" : lease ? " · lease" : "";
+  const sessions = proxy.sessions?.[of] ? ` · ${counted(proxy.sessions[of], "session")}` : "";
+  const special = status.disk_full ? " · disk full" : getsSnapshot ? " · snapshot" : lease ? " · lease" : sessions;
   return [`term ${status.term}${special}`, `log ${number(status.last_log_index)}`, `applied ${number(status.applied_index)}`];
 }
 
@@ -87,7 +93,7 @@ function summarize(words) {
 
 // The node that a majority follows. A leader that is cut off may not know yet that it has been replaced.
 function leaderOf(all) {
-  const voters = all.filter(({ status }) => !["learner", "replica"].includes(status?.role));
+  const voters = all.filter(({ isVoter }) => isVoter);
   const working = voters.filter(({ isDown }) => !isDown);
   const followers = (of) => working.filter(({ status }) => status.leader_id === of).length;
   return working.find(({ number: of, status }) => status.role === "leader" && 2 * followers(of) > voters.length);
@@ -129,6 +135,14 @@ const send = connect(
       faults = now;
       show();
     },
+    proxy: (now) => {
+      journal.showMoves(proxy, now);
+      proxy = now;
+      find("proxy").textContent = now.error
+        ? `The proxy at ${now.address} does not answer.`
+        : `Connect to the proxy, and kill your session's node: psql postgresql://mynode@${now.address}/mynode`;
+      show();
+    },
     bank: (now) => {
       bank = now;
       show();
@@ -139,7 +153,7 @@ const send = connect(
     broken = words;
     nodes.clear();
     numbers.clear();
-    [bank, selected] = [{}, []];
+    [bank, proxy, selected] = [{}, {}, []];
     box.disconnected();
     show();
   },
