@@ -8,12 +8,12 @@ PARALLEL := --numprocesses auto --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench versus test lint unit soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench versus failover test lint unit soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
-cluster: .venv/.runtime ## Start five nodes on 127.0.0.1:9601-9605, data under ./data; Ctrl-C stops them
+cluster: .venv/.runtime ## Start five nodes on 127.0.0.1:9601-9605 and their proxy on 9599, data under ./data; Ctrl-C stops them
 	@exec $(BIN)/mynode cluster
 
 sql: .venv/.runtime ## Open the SQL shell on that cluster
@@ -30,6 +30,9 @@ versus: .venv/.dev .venv/duckdb/.done ## Compare rates and TPC-H with PostgreSQL
 	@$(BIN)/python benches/postgres.py $(OPTIONS)
 	@echo
 	@$(BIN)/python benches/tpch.py
+
+failover: .venv/.dev ## Measure what clients notice when a machine is lost; with HAProxy and Patroni if they are installed
+	@$(BIN)/python benches/failover.py
 
 # Without cached bytecode, each worker and each node that a test starts would compile hundreds of modules.
 unit soak: export PYTHONDONTWRITEBYTECODE :=
@@ -79,9 +82,10 @@ clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node
 jepsen: ## Run the Jepsen suite on this machine, about two hours; jepsen/README.md says what it needs
 	@cd jepsen && lein deps && bin/local lein run test-all --local --faults all --time-limit 450
 
-simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 120 seeds; stops at the first that fails
+simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 140 seeds; stops at the first that fails
 	@$(BIN)/mynode simulate --seed 1 --runs 100
 	@$(BIN)/mynode simulate --seed 1 --runs 20 --calm
+	@$(BIN)/mynode simulate --seed 1 --runs 20 --mild
 
 planted: .venv/.dev ## Plant bugs outside Raft, one at a time, and search the first seed that shows each
 	@$(BIN)/python -m tests.property.test_planted_bugs

@@ -1,4 +1,4 @@
-"""The simulation finds planted bugs outside Raft: in storage, machine, sessions, locks, client and protocols.
+"""The simulation finds planted bugs outside Raft: in storage, machine, sessions, locks, client, proxy and protocols.
 
 Bugs in Raft are in `tests/property/test_raft_mutants.py`. `make planted` prints how many seeds each bug here
 takes. No test relies on what a particular seed does, since any change of timing changes that.
@@ -19,6 +19,7 @@ import structlog
 
 import mynode.machine.machine
 import mynode.relation.number_keeper
+import mynode.session.arrival
 import mynode.transactions.advisory
 import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
@@ -28,6 +29,8 @@ from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
+from mynode.base.tape import Tape
+from mynode.client.lasting import LastingSession
 from mynode.client.link import Link
 from mynode.client.retry import RetryState
 from mynode.client.session import Session
@@ -43,7 +46,7 @@ from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
 from mynode.session.data import SessionData
-from mynode.session.listeners import Listeners
+from mynode.session.listeners import Listener, Listeners
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
 from mynode.transactions.advisory import AdvisoryLocks
@@ -76,12 +79,18 @@ def faulty(*workloads):
     return Focus(workloads)
 
 
+def mild(*workloads):
+    """A replay that fails needlessly only gives 40001, which other faults would excuse."""
+    return Focus(workloads, is_mild=True)
+
+
 def calm(*workloads):
     """Most bugs in locking only cause needless failures or waits, which a fault would excuse."""
     return Focus(workloads, is_calm=True)
 
 
 LARGE = faulty("large transactions")
+SESSIONS = faulty("sessions")
 BUGS = {
     "storage": [
         Bug("acknowledged before it is durable", RaftLog, "_write_batch", "self._file.sync()", "pass"),
@@ -363,6 +372,58 @@ BUGS = {
             "is_unknown",
         ),
         Bug("a COMMIT without an answer counts as rolled back", Session, "_result_after", "statement.is_sent", "False"),
+    ],
+    "proxy": [
+        Bug(
+            "a replay's answers are not compared",
+            LastingSession,
+            "_replay",
+            "entry.digest not in (None, digest.ending(reply))",
+            "False",
+            faulty("counter", "transfers"),
+        ),
+        Bug(
+            "a replay draws new values",
+            Tape,
+            "value",
+            "if given and len(recorded) < len(given)",
+            "if False",
+            mild("sessions"),
+        ),
+        Bug("a replay leaves out a statement", LastingSession, "_replay", "in entries:", "in entries[1:]:", SESSIONS),
+        Bug(
+            "a statement in flight is sent again unsettled",
+            mynode.session.arrival,
+            "arrive",
+            "if move.unanswered else None",
+            "if False else None",
+            SESSIONS,
+        ),
+        Bug(
+            "the last node is not fenced",
+            mynode.session.arrival,
+            "_settle",
+            "yield from store_error(submission, _FENCE, view, is_clean_up=True)",
+            "None",
+            SESSIONS,
+        ),
+        Bug("a session forgets its settings", mynode.session.arrival, "_take_over", "part.settings", "{}", SESSIONS),
+        Bug(
+            "advisory locks stay behind",
+            mynode.session.arrival,
+            "arrive",
+            "ticket.node, ticket.locks",
+            "ticket.node, None",
+            SESSIONS,
+        ),
+        Bug(
+            "a listener skips what it has missed",
+            Listener,
+            "resume",
+            "self.take(missed)",
+            "pass",
+            faulty("notifications"),
+        ),
     ],
     "protocols": [
         Bug("all connections share a session id", PostgresSession, "__init__", "random.randbytes(16)", "bytes(16)"),

@@ -169,7 +169,9 @@ def cluster(
         int | None,
         typer.Option(help=f"Number of nodes of a new cluster; {servers.NODES} by default. An odd number is best."),
     ] = None,
-    base_port: Annotated[int, typer.Option(help="Port of node 1; the others use the next ones.")] = servers.BASE_PORT,
+    base_port: Annotated[
+        int, typer.Option(help="Port of node 1; the others use the next ones, and console and proxy the two before.")
+    ] = servers.BASE_PORT,
     data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = servers.DATA_DIR,
     replicas: Annotated[
         int | None,
@@ -427,9 +429,12 @@ def simulate(
     calm: Annotated[
         bool, typer.Option("--calm", help="Only transfer leadership; READ COMMITTED must never conflict.")
     ] = False,
+    mild: Annotated[
+        bool, typer.Option("--mild", help="Break one node at a time; clients behind a proxy must not notice.")
+    ] = False,
 ) -> None:
     """Run a cluster with faults in this process, in virtual time, and check that its clients saw a correct history."""
-    focus = Focus(workload or (), calm)
+    focus = Focus(workload or (), calm, mild)
     raise typer.Exit(run_simulations(seed, steps, runs, lease_reads=lease_reads, record=record, focus=focus))
 
 

@@ -8,6 +8,7 @@ data is read once more through every node. A run passes if
 - each workload of `mynode.verification.workloads` passes its checker: lists, accounts, queues, locks, notifications and
   others,
 - a consumer of logical replication has rebuilt all tables,
+- sessions behind proxies keep their state and their locks, and replayed transactions store what their clients saw,
 - every change is there, or not there, as the client reported,
 - no large transaction is left staged or partly folded,
 - and all nodes hold the same data.
@@ -53,6 +54,7 @@ from mynode.session.api import Row
 from mynode.verification.simulation.callers import TABLES, Caller, Ledger
 from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
 from mynode.verification.simulation.nemesis import Nemesis
+from mynode.verification.simulation.proxies import Proxies
 from mynode.verification.simulation.recording import Recorder
 from mynode.verification.simulation.registers import Registers, describe
 from mynode.verification.workloads.changes import Reshuffles
@@ -63,6 +65,7 @@ SIZES: Final = (3, 5)
 WORKERS: Final = 1
 CALLERS: Final = 4
 CLIENTS: Final = 6
+PROXIES: Final = 2
 CRAMPED_BYTES: Final = 48
 """The `work_mem` of every fourth seed. Nearly all transactions are then large: they spill, and are staged and folded.
 """
@@ -98,14 +101,22 @@ class Focus(Frozen):
     Attributes:
         workloads: only these run, so each does much more. If empty, all run, and so do the registers and callers.
         is_calm: leadership moves, but there are no faults. READ COMMITTED must then never fail with 40001.
+        is_mild: one node at a time fails, and all clients are behind proxies. They must notice nothing but conflicts.
     """
 
     workloads: Sequence[str] = ()
     is_calm: bool = False
+    is_mild: bool = False
+
+    @property
+    def is_harsh(self) -> bool:
+        """Whether all kinds of faults occur."""
+        return not (self.is_calm or self.is_mild)
 
     def options(self) -> list[str]:
         """The same on the command line."""
-        return [*(f"--workload {shlex.quote(name)}" for name in self.workloads), *["--calm"] * self.is_calm]
+        workloads = [f"--workload {shlex.quote(name)}" for name in self.workloads]
+        return [*workloads, *["--calm"] * self.is_calm, *["--mild"] * self.is_mild]
 
 
 EVERYTHING: Final = Focus()
@@ -183,7 +194,7 @@ def simulate(
             the cluster does not work after all faults are repaired.
         Exception: whatever a node or a client raised.
     """
-    is_old = seed % 5 == 3 and not focus.is_calm  # A forgotten outcome is unknown, which a calm run forbids.
+    is_old = seed % 5 == 3 and focus.is_harsh  # A forgotten outcome is unknown, which other runs forbid.
     with (
         deterministic_scheduling(seed),
         counted_turns(CALLS_PER_TURN),
@@ -218,6 +229,7 @@ class _Simulation:
         self._ledger = Ledger()
         self._contradictions: list[str] = []
         self._clients: Clients
+        self._proxies: Proxies
         self._pauses = Pauses()
         self._tell = say
         self._recorder = recorder
@@ -245,7 +257,10 @@ class _Simulation:
                 clock.disk_delay_s = self._random.choice(DISK_DELAYS_S)
             nursery.start_soon(self._tell_leaders, cluster)
             await cluster.leader()
-            nemesis = Nemesis(cluster, self._random, nursery, self._say, self._pauses)
+            self._proxies = Proxies(cluster, Random(self._random.random()), nursery)
+            for _ in range(PROXIES):
+                await self._proxies.start()
+            nemesis = Nemesis(cluster, self._proxies, self._random, nursery, self._say, self._pauses)
             with trio.fail_after((4 + steps) * HEAL_TIMEOUT_S):
                 if self._seed % 3 == 2:
                     await nemesis.add_node(as_replica=True)
@@ -267,13 +282,21 @@ class _Simulation:
             kinds = choose_workloads(focus.workloads)
             if self._seed % 2 and not focus.workloads:  # Without a replication slot, commits take other ways.
                 kinds = [kind for kind in kinds if kind is not Reshuffles]
-            clients = self._clients = Clients(client, cluster.connect_postgres, random, kinds, is_calm=focus.is_calm)
+            clients = self._clients = Clients(
+                client,
+                cluster.connect_postgres,
+                random,
+                kinds,
+                proxy=self._proxies.connect,
+                is_mild=focus.is_mild,
+                is_calm=focus.is_calm,
+            )
             clients.use(self._pauses)
             await clients.create()
             await self._registers.create(client)
             for sql in TABLES:
                 await client.execute(sql)
-            if not focus.is_calm:
+            if focus.is_harsh:
                 cluster.hang_up_share = HANG_UP_SHARES[self._seed % len(HANG_UP_SHARES)]
                 cluster.lost_control_share = self._random.choice(LOST_CONTROL_SHARES)
             stop = trio.Event()
@@ -285,7 +308,8 @@ class _Simulation:
                     at_work.start_soon(caller.work, client, stop)
                 async with trio.open_nursery() as nursery:
                     nursery.start_soon(clients.work, CLIENTS)
-                    await (nemesis.transfer_only if focus.is_calm else nemesis.harm)(steps)
+                    harm = nemesis.harm_mildly if focus.is_mild else nemesis.harm
+                    await (nemesis.transfer_only if focus.is_calm else harm)(steps)
                     clients.stop()
                 for node_id in cluster.nodes if cluster.lost_control_share else ():
                     cluster.hang_up(node_id)  # A caller without a time limit may wait for a session that nobody ends.
@@ -344,6 +368,7 @@ class _Simulation:
         if self._contradictions:
             raise SimulationFailed("a client reported a wrong outcome\n" + "\n\n".join(self._contradictions[:3]))
         self._tell(self._clients.summary())
+        self._tell(self._proxies.summary())
         if anomalies := self._clients.judge():
             raise SimulationFailed("\n\n".join(["this history is not correct", *map(str, anomalies[:3])]))
         self._tell("PASSED: all histories are linearizable, and all nodes hold the same data")

@@ -16,6 +16,7 @@ from mynode.base.ids import NodeId
 from mynode.raft.membership import ChangeKind, Membership, MembershipChange
 from mynode.storage.pages.format import FILE_NAME
 from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.verification.simulation.proxies import Proxies
 from mynode.verification.workloads.pauses import Pauses
 
 _Act: TypeAlias = Callable[[], Awaitable[None]]
@@ -28,7 +29,7 @@ class Nemesis:
     |-----------------|--------------------------------------------------------------------------------------|
     | processes       | killed, stopped, paused; the machine loses power; its clock jumps or runs too fast   |
     | disks           | a sync fails; power is lost in the middle of a write; the disk is full               |
-    | links           | between two groups, in one direction only, from a node to its clients                |
+    | links           | between two groups, in one direction only, from a node to its clients; a proxy dies  |
     | locks           | a node is cut off or paused while its stalled client holds a lock, which expires     |
     | by the operator | leadership is transferred, voters and replicas join and are removed                  |
     | everything      | all machines lose power at the same moment                                           |
@@ -44,12 +45,14 @@ class Nemesis:
     def __init__(
         self,
         cluster: InProcessCluster,
+        proxies: Proxies,
         random: Random,
         nursery: trio.Nursery,
         say: Callable[[str], None],
         pauses: Pauses,
     ) -> None:
         self._cluster = cluster
+        self._proxies = proxies
         self._random = random
         self._nursery = nursery
         self._down: set[NodeId] = set()
@@ -63,7 +66,7 @@ class Nemesis:
         processes: list[_Act] = [self._crash, self._kill, self._stop, self._pause, self._skew]
         disks: list[_Act] = [self._fail_sync, self._lose_power, self._fill]
         checkpoints: list[_Act] = [partial(self._lose_power, in_checkpoint=True)]
-        links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up]
+        links: list[_Act] = [self._partition, self._cut, self._mute, self._hang_up, self._kill_proxy]
         locks: list[_Act] = [self._cut_off_holder, self._pause_holder]
         operators: list[_Act] = [self._transfer, self._add, self._remove, self._black_out]
         for _ in range(steps):
@@ -71,6 +74,16 @@ class Nemesis:
             act = self._random.choice(self._random.choice([processes, disks, checkpoints, links, locks, operators]))
             with suppress(MyNodeError), trio.move_on_after(12 if act in locks else 5):
                 await act()
+        await trio.sleep(0.5)
+
+    async def harm_mildly(self, steps: int) -> None:
+        """Take `steps` times one node away from its clients. The cluster recovers before the next one."""
+        acts: list[_Act] = [self._crash, self._kill, self._stop, self._pause, self._isolate, self._mute, self._replace]
+        for _ in range(steps):
+            await trio.sleep(self._random.uniform(1.5, 3))
+            with suppress(MyNodeError):
+                await self._random.choice(acts)()
+            await self._all_up.wait_value(True)
         await trio.sleep(0.5)
 
     async def transfer_only(self, steps: int) -> None:
@@ -250,6 +263,17 @@ class Nemesis:
         self._say("the nodes are connected again")
         self._cluster.network.heal()
 
+    async def _isolate(self) -> None:
+        """Cut one node off from the others, but not from its clients."""
+        victim = self._victim()
+        if victim is not None:
+            self._say(f"node {victim} is cut off")
+            self._cluster.network.partition([victim], [each for each in self._cluster.nodes if each != victim])
+            await trio.sleep(self._random.uniform(1, 8))
+            self._say("the nodes are connected again")
+            self._cluster.network.heal()
+            self._is_back(victim)
+
     async def _holder(self) -> NodeId | None:
         """Wait a little for a node whose session keeps a lock while a client pauses. Other faults seldom meet one."""
         before: set[tuple[NodeId, int]] = set()
@@ -320,6 +344,10 @@ class Nemesis:
             self._cluster.hang_up(self._random.choice(sorted(self._cluster.nodes)))
             await trio.sleep(self._random.uniform(0, 0.1))
 
+    async def _kill_proxy(self) -> None:
+        self._say("a proxy is killed, and another one starts")
+        await self._proxies.replace_one()
+
     async def _transfer(self) -> None:
         leader = await self._cluster.leader()
         to = self._random.choice([None, *self._voters()])
@@ -345,6 +373,10 @@ class Nemesis:
             node_id = self._random.choice(dispensable)
             self._say(f"node {node_id} is removed")
             await self._change(ChangeKind.REMOVE, node_id)
+
+    async def _replace(self) -> None:
+        await self._add()
+        await self._remove()
 
     async def _change(self, kind: ChangeKind, node_id: NodeId) -> None:
         change = MembershipChange(kind, node_id, self._cluster.address(node_id))

@@ -6,12 +6,14 @@ import re
 import shutil
 import sys
 import tempfile
-from collections.abc import Mapping, Sequence
+from collections.abc import AsyncIterator, Mapping, Sequence
+from contextlib import asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import count
 from pathlib import Path
 from random import Random
+from subprocess import PIPE
 from time import time_ns
 from typing import Final, TextIO
 
@@ -20,6 +22,7 @@ from trio_util import periodic
 
 from mynode import __version__
 from mynode.backup.continuous.archive import open_archive
+from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED
@@ -28,6 +31,7 @@ from mynode.cluster.directory import ClusterPlan, write_joining_config, write_no
 from mynode.cluster.faults import Action, Fault, Faults
 from mynode.cluster.launcher import Launcher, node_command
 from mynode.cluster.terminal import Terminal
+from mynode.testing.cluster import free_addresses
 from mynode.trio import connect
 from mynode.verification.checkers.history import Anomaly, edn_lines
 from mynode.verification.torture.nemesis import CLOCK, FAULTS, TRANSFER, Nemesis
@@ -122,6 +126,18 @@ def _clock_library() -> Path | None:
     return min(Path("/usr/lib").glob("*/faketime/libfaketimeMT.so.1"), default=None)
 
 
+async def _proxy_counters(address: Address) -> str:
+    """Such as `moves 3, replays same 1`."""
+    answer = b""
+    with suppress(OSError, trio.BrokenResourceError):  # `_proxy` reports that it has ended.
+        async with await trio.open_tcp_stream(address.host, address.port) as stream:
+            await stream.send_all(b"GET /metrics HTTP/1.0\r\n\r\n")
+            async for data in stream:
+                answer += data
+    found = re.findall(r'^mynode_proxy_(\w+)_total(?:\{result="(\w+)"\})? (\d+)', answer.decode(), re.MULTILINE)
+    return ", ".join(" ".join(filter(None, words)) for words in found)
+
+
 class _Torture:
     def __init__(
         self,
@@ -147,8 +163,7 @@ class _Torture:
 
     async def run(self, seconds: float) -> Run:
         """Run everything, and judge."""
-        settings = {**_SETTINGS, "insecure": bool(self._network.namespaces)}  # no other machine reaches the namespaces
-        settings["backup_url"] = self._backup_url
+        settings = {**_SETTINGS, "insecure": True, "backup_url": self._backup_url}  # Only this machine reaches them.
         write_node_configs(self._plan, settings)
         for node in SPARE:
             write_joining_config(self._plan, node, self._everyone.members[node], settings)
@@ -191,6 +206,24 @@ class _Torture:
         moments = min(_MOST_RESTORES, 1 + int(seconds) // 15)
         return await check_restores(archive, clients.histories, began_ms=began_ms, moments=moments, random=self._random)
 
+    @asynccontextmanager
+    async def _proxy(self) -> AsyncIterator[Address]:
+        """A proxy beside the clients, which no fault hits. It learns of the nodes that join."""
+        (address,) = free_addresses(1)
+        command = [sys.executable, "-m", "mynode", "proxy", "--listen", str(address), "--follow-stdin"]
+        command += map(str, self._plan.addresses)
+        log = self._plan.directory / "proxy.log"
+        with log.open("wb") as output:
+            process = await trio.lowlevel.open_process(command, stdin=PIPE, stdout=output, stderr=output)
+        try:
+            yield address
+        finally:
+            if process.poll() is not None or "Traceback" in log.read_text("utf-8"):
+                self._log.surprises.append(Anomaly("internal error of the proxy", (), (f"see {log}",)))
+            process.kill()
+            with trio.CancelScope(shield=True):
+                await process.wait()
+
     async def _work(self, faults: Faults, seconds: float) -> Run:
         addresses = self._plan.addresses
         where = "in network namespaces" if self._network.namespaces else "on loopback"
@@ -205,12 +238,23 @@ class _Torture:
             address = self._everyone.members[nemesis.members[next(connections) % len(nemesis.members)]]
             return await trio.open_tcp_stream(address.host, address.port)
 
+        async def open_proxy_stream() -> trio.abc.Stream:
+            return await trio.open_tcp_stream(proxy.host, proxy.port)
+
         async with (
+            self._proxy() as proxy,
             connect(",".join(map(str, addresses)), spread="round_robin") as client,
             connect(",".join(map(str, self._everyone.addresses))) as observer,
         ):
             is_calm = set(self._faults) == {TRANSFER}
-            clients = Clients(client, open_stream, Random(self._random.random()), self._workloads, is_calm=is_calm)
+            clients = Clients(
+                client,
+                open_stream,
+                Random(self._random.random()),
+                self._workloads,
+                proxy=open_proxy_stream,
+                is_calm=is_calm,
+            )
             began_ms = time_ns() // 10**6
             nemesis = Nemesis(
                 observer,
@@ -236,6 +280,7 @@ class _Torture:
                 say("all faults are repaired; reading everything")
                 await clients.read_everything(client)
                 self._log.surprises += await self._check_backup(observer, clients, began_ms, seconds)
+                say(f"behind the proxy: {await _proxy_counters(proxy)}")
             if limit.cancelled_caught:
                 self._log.surprises.append(Anomaly("the cluster does not work without faults", (), ("see nodes.log",)))
         return Run(

@@ -21,6 +21,7 @@ from mynode.verification.checkers.basic import (
 )
 from mynode.verification.checkers.dependencies import check_lists, check_registers
 from mynode.verification.checkers.history import Anomaly, Level, MicroOperation, Operation, Value
+from mynode.verification.checkers.sessions import check_undisturbed
 from mynode.verification.workloads.databases import Call, Database, Execute, NotDone, Rows, Surprise
 from mynode.verification.workloads.pauses import Pauses
 
@@ -85,6 +86,10 @@ class Workload(ABC):
     def check_without_faults(self, history: Sequence[Operation]) -> list[Anomaly]:
         """What else is wrong if the nodes have reached each other throughout."""
         return []
+
+    def check_behind_proxy(self, history: Sequence[Operation]) -> list[Anomaly]:
+        """What else is wrong if all clients were behind a proxy, and only one node at a time has failed."""
+        return check_undisturbed(history, ("40001", "40P01", "55P03", *self.refusals))
 
 
 class _Transactions(Workload):

@@ -1,4 +1,4 @@
-"""Runs the workloads: many clients at once, on all nodes and over all protocols, most of them impatient.
+"""Runs the workloads: many clients at once, over all protocols and behind proxies, most of them impatient.
 
 The clients work in rounds. In each, all of them start on the same workload at nearly the same moment, so that even a
 modest number of operations gives many conflicts.
@@ -25,8 +25,9 @@ from mynode.verification.workloads.databases import Database, NotDone, OwnDataba
 from mynode.verification.workloads.locks import LOCK_WORKLOADS, Notifications
 from mynode.verification.workloads.pauses import Pauses
 from mynode.verification.workloads.postgres import Connect, PostgresDatabase
+from mynode.verification.workloads.sessions import Sessions
 
-BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS, Reshuffles)}
+BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS, Reshuffles, Sessions)}
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
 _CALM_TIMEOUT_S: Final = 2.2 * LONGEST_CALM_WAIT_S
 """A client's `statement_timeout` is half of this."""
@@ -36,6 +37,8 @@ _BURST_CLIENTS: Final = 10
 _BURST_PAUSE_S: Final = 1.0
 _LISTENERS: Final = 4
 _LISTEN_MS: Final = (200, 4_000)
+_SESSIONS: Final = 3
+_SESSION_TIMEOUT_S: Final = 20.0
 _SCHEMA_SHARE: Final = 0.03
 _LAST_TIMEOUT_S: Final = 10.0
 _LAST_PATIENCE_S: Final = 40
@@ -59,6 +62,9 @@ class Clients:
         client: for the clients over gRPC; None if the server is PostgreSQL itself.
         connect: for those over PostgreSQL's protocol.
         workloads: what the clients do.
+        proxy: for those behind a proxy, if there is one.
+        is_mild: only one node at a time fails. The clients are then patient and all behind the proxy, and
+            `Workload.check_behind_proxy` applies.
         is_calm: no fault separates the nodes. The clients are then patient, and `check_calm` applies.
 
     Attributes:
@@ -73,13 +79,19 @@ class Clients:
         random: Random,
         workloads: Sequence[type[Workload]] = WORKLOADS,
         *,
+        proxy: Connect | None = None,
+        is_mild: bool = False,
         is_calm: bool = False,
     ) -> None:
-        self._client = client
-        self._connect = connect
+        self._direct: Client | Connect = client or connect
+        self._proxy = proxy
+        self._ways = [way for way in ([proxy] if is_mild else [client, connect, proxy]) if way is not None]
+        self._lasting_way = proxy or connect
+        self._is_mild = is_mild
+        self._is_patient = is_calm or is_mild
         self._random = random
         self._is_calm = is_calm
-        self._timeouts_s = (_CALM_TIMEOUT_S,) if is_calm else _TIMEOUTS_S
+        self._timeouts_s = (_CALM_TIMEOUT_S,) if self._is_patient else _TIMEOUTS_S
         self._processes = count()
         self._began_s = trio.current_time()
         self._working = trio.CancelScope()
@@ -99,15 +111,18 @@ class Clients:
         return int(1e9 * (trio.current_time() - self._began_s))
 
     def _database(
-        self, client: Client | None, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE
+        self, way: Client | Connect, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE
     ) -> Database:
-        if client is None:
-            return PostgresDatabase(self._connect, timeout_s, random, level)
-        return OwnDatabase(client, timeout_s, level)
+        if isinstance(way, Client):
+            return OwnDatabase(way, timeout_s, level)
+        return self._postgres(way, timeout_s, random, level)
+
+    def _postgres(self, way: Connect, timeout_s: float, random: Random, level: Level) -> PostgresDatabase:
+        return PostgresDatabase(way, timeout_s, random, level, way="proxy" if way is self._proxy else "PostgreSQL")
 
     async def create(self) -> None:
         """Create the tables, however slow the machine is."""
-        async with aclosing(self._database(self._client, _LAST_TIMEOUT_S, self._random)) as database:
+        async with aclosing(self._database(self._direct, _LAST_TIMEOUT_S, self._random)) as database:
             for sql in (sql for workload in self.histories for sql in workload.tables):
                 for attempt in count():
                     try:
@@ -124,18 +139,19 @@ class Clients:
         """Run operations until `stop` is called or this is cancelled.
 
         Args:
-            clients: how many work in rounds; every second one uses PostgreSQL's protocol.
+            clients: how many work in rounds; they take turns with gRPC, PostgreSQL's protocol and the proxy.
             steady_writers: how many more write all the time, which shows when the cluster is available.
         """
         with self._working:
             async with trio.open_nursery() as nursery:
                 for number in range(clients if self._rounds else 0):
-                    client = None if number % 2 else self._client
-                    nursery.start_soon(self._work_in_rounds, client, Random(self._random.random()))
+                    way = self._ways[number % len(self._ways)]
+                    nursery.start_soon(self._work_in_rounds, way, Random(self._random.random()))
                 for kind, tasks, work in (
                     (Bursts, 1, self._work_in_bursts),
                     (Tickets, steady_writers, self._write_steadily),
                     (Notifications, _LISTENERS, self._listen),
+                    (Sessions, _SESSIONS + clients // max(1, len(self._rounds)), self._keep_sessions),
                 ):
                     for _ in range(tasks if kind in self._workloads else 0):
                         nursery.start_soon(work, self._workloads[kind], Random(self._random.random()))
@@ -144,10 +160,10 @@ class Clients:
                         await self._consumer.follow()
 
     def stop(self) -> None:
-        """End `work`. In a calm run the operations under way finish first, so that an endless wait is noticed."""
+        """End `work`. Patient clients finish their operations first, so that an endless wait is noticed."""
         self._is_stopped = True
         self._consuming.cancel()
-        if not self._is_calm:
+        if not self._is_patient:
             self._working.cancel()
 
     def use(self, pauses: Pauses) -> None:
@@ -155,13 +171,13 @@ class Clients:
         for workload in self.histories:
             workload.pauses = pauses
 
-    async def _work_in_rounds(self, client: Client | None, random: Random) -> None:
+    async def _work_in_rounds(self, way: Client | Connect, random: Random) -> None:
         process = next(self._processes)
         while True:
             timeout_s = random.choice(self._timeouts_s)
             async with AsyncExitStack() as stack:
                 databases = {
-                    level: await stack.enter_async_context(aclosing(self._database(client, timeout_s, random, level)))
+                    level: await stack.enter_async_context(aclosing(self._database(way, timeout_s, random, level)))
                     for level in Level
                 }
                 for _ in range(random.randint(5, 30)):
@@ -180,12 +196,12 @@ class Clients:
         assert isinstance(workload, Bursts)
 
         async def run(timeout_s: float, function: str, asked: Value) -> None:
-            async with aclosing(self._database(self._client, timeout_s, random)) as database:
+            async with aclosing(self._database(self._ways[0], timeout_s, random)) as database:
                 await self._run(next(self._processes), workload, database, function, asked)
 
         while not self._is_stopped:
             # The shortest limits end while the entry of a batch is on its way.
-            timeout_s = random.choice(self._timeouts_s if self._is_calm else (random.uniform(0.002, 0.02), 0.5, 2.0))
+            timeout_s = random.choice(self._timeouts_s if self._is_patient else (random.uniform(0.002, 0.02), 0.5, 2.0))
             for plans in workload.choose_many(random, _BURST_CLIENTS):
                 async with trio.open_nursery() as nursery:
                     for plan in plans:
@@ -194,17 +210,28 @@ class Clients:
 
     async def _write_steadily(self, workload: Workload, random: Random) -> None:
         process = next(self._processes)
-        async with aclosing(self._database(self._client, max(self._timeouts_s), random)) as database:
+        async with aclosing(self._database(self._ways[0], max(self._timeouts_s), random)) as database:
             while not self._is_stopped:
                 process = await self._run_any(process, workload, database, random)
                 await trio.sleep(random.uniform(0, _ROUND_S))
 
     async def _listen(self, workload: Workload, random: Random) -> None:
         while not self._is_stopped:
-            client = random.choice((self._client, None))
-            database = self._database(client, max(self._timeouts_s), random, Level.READ_COMMITTED)
+            database = self._database(random.choice(self._ways), max(self._timeouts_s), random, Level.READ_COMMITTED)
             await self._run(next(self._processes), workload, database, "listen", random.randint(*_LISTEN_MS))
             await trio.sleep(random.uniform(0, _ROUND_S))
+
+    async def _keep_sessions(self, workload: Workload, random: Random) -> None:
+        assert isinstance(workload, Sessions)
+        while not self._is_stopped:
+            database = self._postgres(self._lasting_way, _SESSION_TIMEOUT_S, random, Level.READ_COMMITTED)
+            async with aclosing(database):
+                for plan in workload.life(random):
+                    operation = await self._run(next(self._processes), workload, database, *plan)
+                    await trio.sleep(random.uniform(0, _ROUND_S))
+                    has_failed = operation.function == "open" and operation.outcome is not Outcome.OK
+                    if has_failed or self._is_stopped or not database.is_connected:
+                        break
 
     async def _run_any(self, process: int, workload: Workload, database: Database, random: Random) -> int:
         """Run the workload's next operation. Returns the process number for the next operation."""
@@ -213,8 +240,9 @@ class Clients:
 
     async def read_everything(self, client: Client | None) -> None:
         """Read all keys and take all locks once more, so that what was lost or is stuck is found."""
+        way = client or self._direct
         for workload in self.histories:
-            async with aclosing(self._database(client, _LAST_TIMEOUT_S, self._random, workload.levels[0])) as database:
+            async with aclosing(self._database(way, _LAST_TIMEOUT_S, self._random, workload.levels[0])) as database:
                 for plan in workload.last():
                     give_up_s = trio.current_time() + _LAST_PATIENCE_S
                     while True:
@@ -262,5 +290,7 @@ class Clients:
             anomalies = workload.check(history)
             if self._is_calm:
                 anomalies += check_calm(history) + workload.check_without_faults(history)
+            if self._is_mild:
+                anomalies += workload.check_behind_proxy([each for each in history if each.client.startswith("proxy")])
             found += [Anomaly(f"{workload.name}: {each.name}", each.operations, each.reasons) for each in anomalies]
         return found

@@ -166,6 +166,11 @@ class Notifications(Counters):
     def check(self, history: Sequence[Operation]) -> list[Anomaly]:
         return [*check_counter(history), *check_listeners(history)]
 
+    def check_behind_proxy(self, history: Sequence[Operation]) -> list[Anomaly]:
+        cut_off = [each for each in history if isinstance(each.value, tuple) and each.value[1] is None]
+        found = [Anomaly("a listener has lost its connection", (each,)) for each in cut_off]
+        return [*found, *super().check_behind_proxy(history)]
+
 
 class LargeTransactions(Workload):
     """Transactions that exceed `work_mem` rewrite a whole table, while others read it, change one row, or vacuum it.

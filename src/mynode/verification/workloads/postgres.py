@@ -29,7 +29,15 @@ class PostgresDatabase(Database):
     statements all at once, and whether it sets `statement_timeout` and `lock_timeout` or just hangs up at its deadline.
     """
 
-    def __init__(self, connect: Connect, timeout_s: float, random: Random, level: Level = Level.SERIALIZABLE) -> None:
+    def __init__(
+        self,
+        connect: Connect,
+        timeout_s: float,
+        random: Random,
+        level: Level = Level.SERIALIZABLE,
+        *,
+        way: str = "PostgreSQL",
+    ) -> None:
         self._connect = connect
         self._timeout_s = timeout_s
         self._random = random
@@ -38,7 +46,12 @@ class PostgresDatabase(Database):
         self._is_idle = True
         self.notifications = []
         self.level = level
-        self.name = f"PostgreSQL, {level.value}, {timeout_s:g} s"
+        self.name = f"{way}, {level.value}, {timeout_s:g} s"
+
+    @property
+    def is_connected(self) -> bool:
+        """False if the next statement opens a new session."""
+        return self._stream is not None
 
     async def execute(self, sql: str, *parameters: int | str) -> Rows:
         """See `Database`."""
