@@ -34,6 +34,7 @@ INSERT INTO p2 (k) VALUES (2)
 --> ERROR 23502
 
 CREATE DOMAIN given AS int
+CREATE TABLE d (a given)
 
 -- One ALTER TABLE can add a key and a reference to it.
 CREATE TABLE t (id int, up int)
