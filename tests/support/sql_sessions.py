@@ -43,6 +43,7 @@ from mynode.session.effects import (
 from mynode.session.session import Session
 from mynode.session.steps import Steps
 from mynode.sql.engine import SqlEngine
+from mynode.sql.functions.sleeping import Sleep
 from tests.support.local_numbers import LocalNumbers
 from tests.support.page_engine import memory_engine
 
@@ -124,7 +125,7 @@ class SessionDatabase:
                 return Returned(is_unsure=False)
             case CollectMarks():
                 return CollectedMarks(1, ())
-            case Limit() | Backoff() | Emit():
+            case Limit() | Backoff() | Emit() | Sleep():
                 return None
             case _:
                 assert_never(effect)

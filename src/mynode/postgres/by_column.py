@@ -138,7 +138,7 @@ def _bytes(values: Sequence[bytes]) -> list[str] | None:
 def _timestamps(values: Sequence[datetime]) -> list[str] | None:
     zones, zone = set(map(_zone_of, values)), session_zone()
     offsets: Iterable[str] = repeat("+00" if UTC in zones else "")
-    if zones not in ({None}, {UTC}):
+    if zones not in ({None}, {UTC}) or styles().date_format != "ISO":
         return None
     if UTC in zones and zone is not UTC:
         try:
@@ -180,7 +180,7 @@ _AT_ONCE: Final[dict[tuple[object, type], Callable[[Sequence[Any]], Sequence[str
     (text_of, float): partial(format_floats, FLOAT_DIGITS),
     (text_of_real, float): partial(format_floats, REAL_DIGITS),
     (text_of, bytes): _bytes,
-    (text_of, date): _as_in_json,
+    (text_of, date): lambda values: _as_in_json(values) if styles().date_format == "ISO" else None,
     (text_of, UUID): _as_in_json,
     (text_of, datetime): _timestamps,
     (text_of, time): _times,

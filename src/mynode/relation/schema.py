@@ -736,6 +736,12 @@ class UserType(Frozen):
     attributes: tuple[ViewColumn, ...] = ()
     is_array: bool = False
     dropped: int = 0
+    not_null_name: str | None = None
+
+    @property
+    def not_null_constraint(self) -> str | None:
+        """The name of a domain's NOT NULL, if it has that."""
+        return self.not_null_name or f"{self.name}_not_null" if self.not_null else None
 
     @property
     def is_domain(self) -> bool:

@@ -70,7 +70,7 @@ class CursorControl:
             cursor, notices = yield from self._open(request, query, block)
             if with_keys:
                 cursor.hide_keys()
-            cursor.holds, cursor.scrolls = control.holds, control.scrolls
+            cursor.holds, cursor.scrolls, cursor.statement = control.holds, control.scrolls, parsed.text
             self._cursors.add(control.name, cursor)
             return notices
         if not control.holds:
@@ -84,7 +84,7 @@ class CursorControl:
         cursor = self._runner.cursor(
             request, query, self._runner.transaction(view, record_reads=False), self._runner.now()
         )
-        cursor.scrolls = control.scrolls
+        cursor.scrolls, cursor.statement = control.scrolls, parsed.text
         cursor.keep_all()
         self._cursors.add_outliving({control.name: cursor})
         return ()

@@ -15,11 +15,15 @@ from mynode.values.types import ObjectId, Row
 
 def cursor_rows(cursors: Cursors, names: ProtocolNames | None) -> tuple[str, list[Row]]:
     """The columns and rows of `pg_cursors`. psycopg closes a cursor only if it finds it there."""
-    rows: list[Row] = [(name, each.holds, False, each.scrolls is not False) for name, each in cursors.items() if name]
-    rows += [
-        (name, False, False, False) for name in (names.portal_names() if names else ()) if name and name not in cursors
+    rows: list[Row] = [
+        (name, each.statement, each.holds, False, each.scrolls is not False) for name, each in cursors.items() if name
     ]
-    return "name is_holdable is_binary is_scrollable", rows
+    rows += [
+        (name, None, False, False, False)
+        for name in (names.portal_names() if names else ())
+        if name and name not in cursors
+    ]
+    return "name statement is_holdable is_binary is_scrollable", rows
 
 
 def prepared_rows(of_sql: Mapping[str, str], names: ProtocolNames | None) -> tuple[str, list[Row]]:

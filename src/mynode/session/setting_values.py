@@ -45,7 +45,7 @@ _DATE_ORDERS: Final = {
     **dict.fromkeys(("dmy", "euro", "european"), "DMY"),
     "ymd": "YMD",
 }
-_OTHER_DATE_FORMATS: Final = frozenset(("sql", "postgres", "german"))
+_DATE_FORMATS: Final = {"iso": "ISO", "sql": "SQL", "postgres": "Postgres", "german": "German", "default": "ISO"}
 
 
 def invalid(name: str, text: str, hint: str | None = None) -> InvalidParameterValueError:
@@ -182,18 +182,17 @@ def read_encoding(name: str, text: str) -> str:
     return only("UTF8")(name, "UTF8" if plain in ("utf8", "unicode", "sqlascii") else text)
 
 
-def read_date_style(name: str, text: str, before: str = "MDY") -> str:
-    """Reads a format, an order of fields, or both. Without an order, that of the style `before` stays."""
+def read_date_style(name: str, text: str, before: str = "ISO, MDY") -> str:
+    """Reads a format, an order of fields, or both. What it leaves out stays as it was `before`, but German is DMY."""
     words = {word.strip().strip('"').lower() for word in text.split(",")} - {""}
-    orders = {_DATE_ORDERS[word] for word in words if word in _DATE_ORDERS}
-    if len(orders) > 1 or words - {"iso", *_DATE_ORDERS, *_OTHER_DATE_FORMATS}:
-        raise invalid(name, text, "Use ISO, followed by MDY, DMY or YMD.")
-    if words & _OTHER_DATE_FORMATS:
-        raise FeatureNotSupportedError(
-            f'parameter "{name}" can only have the format ISO here, not "{text}"',
-            hint="'ISO, DMY' reads the day first. to_char writes dates in any format.",
-        )
-    return f"ISO, {orders.pop() if orders else before[-3:]}"
+    orders, formats = (
+        {known[word] for word in words - {"default"} if word in known} or {known[word] for word in words & {"default"}}
+        for known in (_DATE_ORDERS, _DATE_FORMATS)
+    )
+    if len(orders) > 1 or len(formats) > 1 or words - {*_DATE_ORDERS, *_DATE_FORMATS}:
+        raise invalid(name, text, "Use ISO, SQL, Postgres or German, followed by MDY, DMY or YMD.")
+    old_format, _, old_order = before.partition(", ")
+    return f"{min(formats, default=old_format)}, {min(orders, default='DMY' if 'german' in words else old_order)}"
 
 
 def read_time_zone(name: str, text: str) -> str:

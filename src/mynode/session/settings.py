@@ -4,7 +4,7 @@ Names and values are those of PostgreSQL. A value is kept as the text that SHOW 
 support are rejected:
 
     SET statement_timeout = 60000        SHOW statement_timeout    ─►  1min
-    SET datestyle = 'SQL, DMY'           ERROR: parameter "datestyle" can only have the format ISO here
+    SET client_encoding = 'LATIN1'       ERROR: parameter "client_encoding" can only be "UTF8" here
 """
 
 from __future__ import annotations

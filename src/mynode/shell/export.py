@@ -130,7 +130,7 @@ _CASTS: Final = """SELECT oid::text, concat(
     FROM pg_cast WHERE oid >= 16384 ORDER BY oid"""
 _DOMAINS: Final = f"""SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
         format_type(typbasetype, typtypmod), {_COLLATE.format("t.typcollation", "t.typbasetype")},
-        ' DEFAULT ' || typdefault, CASE WHEN typnotnull THEN ' NOT NULL' END,
+        ' DEFAULT ' || typdefault,
         (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
             FROM pg_constraint AS c WHERE contypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""

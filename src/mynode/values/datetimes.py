@@ -10,7 +10,7 @@ A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's
 from __future__ import annotations
 
 from collections.abc import Sequence
-from datetime import UTC, date, datetime, time, timedelta, timezone
+from datetime import MAXYEAR, MINYEAR, UTC, date, datetime, time, timedelta, timezone
 from functools import lru_cache
 from typing import Final
 
@@ -21,7 +21,8 @@ from mynode.values.infinite_times import (
     Infinite,
     infinite_timestamp,
 )
-from mynode.values.time_zones import offset_at
+from mynode.values.styles import styles
+from mynode.values.time_zones import offset_at, session_zone
 
 EPOCH: Final = datetime(1970, 1, 1)
 EPOCH_UTC: Final = EPOCH.replace(tzinfo=UTC)
@@ -36,6 +37,7 @@ MONTHS: Final = (
     "July", "August", "September", "October", "November", "December",
 )  # fmt: skip
 DAYS: Final = ("Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday", "Sunday")
+_BETWEEN_FIELDS: Final = {"SQL": "/", "Postgres": "-", "German": "."}
 
 
 class ZonedTime(time):
@@ -193,6 +195,28 @@ def format_datetime(value: date) -> str:
     except OverflowError:  # In this zone, the moment is on the day after Python's last day, or before its first.
         clock = format_time(after_midnight(since_midnight(value.time()) + offset)) + format_offset(offset)
         return f"0001-12-31 {clock} BC" if value.year == 1 else f"10000-01-01 {clock}"
+
+
+def format_in_style(value: date) -> str:
+    """The text for the session's `datestyle`: also `01/02/2026`, `02.01.2026` or `Fri Jan 02 03:04:05 2026 UTC`."""
+    style = styles()
+    if style.date_format == "ISO" or isinstance(value, Infinite):
+        return format_datetime(value)
+    zone = ""
+    if isinstance(value, datetime) and value.tzinfo is not None:
+        if not MINYEAR < value.year < MAXYEAR:
+            return format_datetime(value)  # Its day in the session's zone may be out of range.
+        value = value.astimezone(session_zone())
+        zone = " " + ((value.tzname() or "").removeprefix("UTC").removesuffix(":00") or "UTC")
+    order = -1 if style.date_order == "DMY" or style.date_format == "German" else 1
+    day, year = f"{value.day:02d}", f"{value.year:04d}"
+    text = _BETWEEN_FIELDS[style.date_format].join((*(f"{value.month:02d}", day)[::order], year))
+    if not isinstance(value, datetime):
+        return text
+    if style.date_format != "Postgres":
+        return f"{text} {format_time(value.time())}{zone}"
+    words = (DAYS[value.weekday()][:3], *(MONTHS[value.month - 1][:3], day)[::order], format_time(value.time()), year)
+    return " ".join(words) + zone
 
 
 def _on_the_clock(value: datetime) -> str:

@@ -1,4 +1,4 @@
-"""The settings that decide how a session reads dates, and how it writes floats and binary data.
+"""The settings that decide how a session reads and writes dates, and how it writes floats and binary data.
 
 Time zones (`time_zones`) and intervals (`interval_texts`) have their own modules.
 """
@@ -18,11 +18,13 @@ class Styles(NamedTuple):
         date_order: the order of the fields in `01/02/03`: MDY, DMY or YMD.
         float_digits: 1 writes floats exactly. Below that, it is added to the digits that the type always keeps.
         escapes_bytes: whether BYTEA is written with escapes, instead of hexadecimal digits.
+        date_format: how dates are written: ISO, SQL, Postgres or German.
     """
 
     date_order: str = "MDY"
     float_digits: int = 1
     escapes_bytes: bool = False
+    date_format: str = "ISO"
 
     @staticmethod
     def of(settings: Mapping[str, str]) -> Styles:
@@ -31,6 +33,7 @@ class Styles(NamedTuple):
             settings.get("datestyle", "MDY")[-3:],
             min(1, int(settings.get("extra_float_digits", 1))),
             settings.get("bytea_output") == "escape",
+            settings.get("datestyle", "ISO").partition(",")[0],
         )
         return USUAL_STYLES if found == USUAL_STYLES else found
 

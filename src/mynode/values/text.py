@@ -32,7 +32,7 @@ from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
 from mynode.values.citext import Citext
 from mynode.values.datetime_texts import parse_date, parse_time, parse_timestamp, parse_timestamptz, parse_timetz
-from mynode.values.datetimes import format_datetime, format_time
+from mynode.values.datetimes import format_in_style, format_time
 from mynode.values.documents import Json, Jsonb
 from mynode.values.embeddings.classes import Embedding
 from mynode.values.inet import Inet, parse_cidr, parse_inet, parse_macaddr
@@ -305,7 +305,7 @@ def _array_text(array: tuple[Any, ...]) -> str:
 def _writer(kind: type) -> Callable[[Any], str]:
     writers: list[tuple[type | UnionType, Callable[[Any], str]]] = [
         (bool, ("false", "true").__getitem__),
-        (date, format_datetime),
+        (date, format_in_style),
         (Decimal, format_numeric),
         (Real, format_real),
         (float, format_float),

@@ -101,6 +101,10 @@ _WITH_SUMMER_TIME: Final = {
 }
 """Abbreviations that are also zones."""
 _POSIX: Final = re.compile(r"(?:[A-Za-z]*|<[A-Za-z0-9:+-]+>)([+-]?)(\d{1,2})(?::(\d\d)(?::(\d\d))?)?", re.ASCII)
+_WITH_RULES: Final = re.compile(
+    r"[A-Z]{3,}[+-]?\d\d?(?::\d\d)?[A-Z]{3,}(?:[+-]?\d\d?)?(?:(?:,[MJ][\d./:]+){2})?", re.ASCII
+)
+_EMPTY_ZONE: Final = struct.pack(">5s15x6IiBB4s", b"TZif2", 0, 0, 0, 0, 1, 4, 0, 0, 0, b"UTC")
 _OFFSET: Final = re.compile(r"([+-])\s*(\d+)(?::(\d*)(?::(\d*))?)?")
 _LONGEST_NAME: Final = 255
 _NO_OFFSET: Final = timedelta()
@@ -246,10 +250,21 @@ def _zone(name: str) -> tzinfo | None:
         return database_zone(known)
     found = _POSIX.fullmatch(name)
     if found is None:
-        return None
+        return _with_rules(name.upper())
     sign, hours, minutes_text, seconds = found.groups()
     west = timedelta(hours=int(hours), minutes=int(minutes_text or 0), seconds=int(seconds or 0))
     return timezone(west if sign == "-" else -west) if west < timedelta(days=1) else None
+
+
+def _with_rules(name: str) -> tzinfo | None:
+    """A zone of POSIX with summer time, such as `CET-1CEST,M3.5.0,M10.5.0/3`. It is the last line of a zone file."""
+    if not _WITH_RULES.fullmatch(name):
+        return None
+    rules = name if "," in name else f"{name},M3.2.0,M11.1.0"
+    try:
+        return zoneinfo.ZoneInfo.from_file(BytesIO(2 * _EMPTY_ZONE + f"\n{rules}\n".encode()), name)
+    except ValueError:
+        return None
 
 
 def zone_names() -> list[str]:

@@ -126,7 +126,7 @@ def _of_types(objects: CatalogObjects) -> Iterator[Row]:
         yield CONSTRAINT_OID, oid, 0, TYPE_OID, domain.oid, 0, _AUTOMATIC
         yield from (
             (CONSTRAINT_OID, oid, 0, *needed)
-            for needed in needed_by(Definition(domain, check, check.condition), objects)
+            for needed in (needed_by(Definition(domain, check, check.condition), objects) if check.condition else ())
         )
 
 

@@ -221,6 +221,8 @@ class CatalogFacts:
         if constraint is not None:
             return constraint_definition(constraint, pretty=pretty)
         found = domain_checks(self._objects).get(oid)
+        if found is not None and not found[2].condition:
+            return "NOT NULL"
         return None if found is None else check_definition(found[2], found[1], pretty=pretty)
 
     def index_definition(self, oid: int, column: int, *, pretty: bool) -> str | None:

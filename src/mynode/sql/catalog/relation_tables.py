@@ -256,9 +256,9 @@ def _constraints(objects: CatalogObjects) -> Iterator[Row]:
         )
     for oid, (schema, domain, check) in domain_checks(objects).items():
         yield (
-            oid, check.name, objects.schemas[schema.name], "c", not check.not_valid, 0, 0,
+            oid, check.name, objects.schemas[schema.name], "c" if check.condition else "n", not check.not_valid, 0, 0,
             *_referenced(check, objects),
-            True, False, None, check.condition, False, False, domain.oid, True, False,
+            True, False, None, check.condition or None, False, False, domain.oid, True, False,
         )  # fmt: skip
 
 

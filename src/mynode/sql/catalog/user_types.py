@@ -75,10 +75,10 @@ def label_rows(objects: CatalogObjects) -> Iterator[Row]:
 
 
 def domain_checks(objects: CatalogObjects) -> dict[int, tuple[Schema, UserType, Check]]:
-    """The constraints of all domains, by their oids."""
+    """The constraints of all domains, by their oids. NOT NULL has an empty condition."""
     found: dict[tuple[str, ...], tuple[Schema, UserType, Check]] = {
         (str(type_.oid), check.name): (schema, type_, check)
         for schema, type_ in user_types(objects.catalog)
-        for check in type_.checks
+        for check in (*type_.checks, *(Check(name, "") for name in (type_.not_null_constraint,) if name))
     }
     return {oid: found[key] for key, oid in checksum_oids(iter(found)).items()}

@@ -462,15 +462,22 @@ class QueryPrinter(ExpressionPrinter):
         elif isinstance(reference, ast.DerivedTable):
             text = f"{'LATERAL ' * reference.lateral}({self.whole(reference.query, (), is_visible=True)})"
         else:
-            calls = ", ".join(map(self.call, reference.calls))
+            own = map(self._definition, reference.definitions)
+            calls = ", ".join(self.call(call) + next(own, "") for call in reference.calls)
+            is_plain = len(reference.calls) == 1 and not reference.definitions
             is_lateral = any(isinstance(node, ast.ColumnReference) for node in ast.walk(reference.calls))
-            text = "LATERAL " * is_lateral + (calls if len(reference.calls) == 1 else f"ROWS FROM({calls})")
+            text = "LATERAL " * is_lateral + (calls if is_plain else f"ROWS FROM({calls})")
             text += " WITH ORDINALITY" * reference.with_ordinality
             columns = [
                 f"{name} {self.type_name(type_)}" for name, type_ in zip(columns, reference.types, strict=False)
             ] or columns
             lists_columns = True
         return f"{text} {quote_identifier(alias)}" + f"({', '.join(columns)})" * lists_columns
+
+    def _definition(self, row: ast.RowDefinition | None) -> str:
+        pairs = zip(row.columns, row.types, strict=True) if row else ()
+        text = ", ".join(f"{quote_identifier(column.name)} {self.type_name(type_)}" for column, type_ in pairs)
+        return text and f" AS ({text})"
 
     def _sample(self, sample: ast.Sample) -> str:
         seed = "" if sample.seed is None else f" REPEATABLE ({self.piece(sample.seed).text})"

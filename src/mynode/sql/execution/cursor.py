@@ -45,6 +45,7 @@ class Cursor:
         holds: WITH HOLD: it must survive its transaction, for which `keep_all` reads all rows at COMMIT.
         scrolls: whether FETCH can go backwards; None: as long as this costs little memory.
         has_keys: its rows have a last value beyond `columns`; see `ast.Query.with_keys`.
+        statement: its DECLARE, if it has one.
         query: the query, if it computes its rows in portions and has more of them.
 
     Invariants: rows are numbered from 1. `rows` contains the rows after number `_passed` that were read from the
@@ -63,11 +64,13 @@ class Cursor:
         "query",
         "rows",
         "scrolls",
+        "statement",
     )
 
     def __init__(self, run: Execution | SuspendedQuery | None, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
         self.columns = columns
         self.holds = self.has_keys = False
+        self.statement: str | None = None
         self.scrolls: bool | None = False
         self.query = run if isinstance(run, SuspendedQuery) and not run.is_done else None
         self._run = None if isinstance(run, SuspendedQuery) else run

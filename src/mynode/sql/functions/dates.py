@@ -194,7 +194,7 @@ _MONDAY_UTC: Final = _MONDAY.replace(tzinfo=UTC)
 def truncate(field: str, value: datetime) -> datetime:
     """The beginning of the day, week or other unit that contains the time."""
     unit = unit_named(field)
-    if isinstance(value, Infinite):
+    if isinstance(value, Infinite) and (unit in _DAY_STARTS or unit in _LENGTHS):
         return value
     if unit in _DAY_STARTS:
         year, month, day = _DAY_STARTS[unit](value)

@@ -51,8 +51,9 @@ class RangeOffset(Frozen):
 
 
 def _infinite_limit(sign: int, value: object, offset: Interval) -> float:
-    """An infinite offset reaches the end, even from an infinite value."""
-    return inf * (value.sign if isinstance(value, Infinite) and not isinstance(offset, Infinite) else sign)
+    """An infinite offset reaches the end. From the other end it gives NaN, which includes all rows, as for floats."""
+    start = inf * value.sign if isinstance(value, Infinite) else 0
+    return start + (sign * inf if isinstance(offset, Infinite) else 0)
 
 
 def _moved_on_calendar(sign: int, value: date, offset: Interval) -> float:

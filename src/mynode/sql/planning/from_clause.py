@@ -13,7 +13,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from functools import partial
-from itertools import count, repeat
+from itertools import chain, count, repeat
 from typing import Final
 
 from mynode.base.frozen import Frozen, replace
@@ -196,8 +196,12 @@ class FromPlanner:
 
     def _functions(self, reference: ast.FunctionTable, binder: Binder) -> Rows:
         """The rows of functions. In their arguments, the columns of tables before them are `OuterValue`s."""
-        calls = [binder.plain_call(call) for written in reference.calls for call in _single_calls(written)]
-        calls = _with_definitions(calls, reference)
+        groups = [list(map(binder.plain_call, _single_calls(written))) for written in reference.calls]
+        if reference.definitions:
+            own = (each or ast.RowDefinition((), (), reference.position) for each in reference.definitions)
+            calls = list(chain.from_iterable(map(_with_definitions, groups, own)))
+        else:
+            calls = _with_definitions(list(chain.from_iterable(groups)), reference)
         pending = binder.take_pending()
         columns: list[PlanColumn] = []
         name = reference.alias or calls[0].function.label
@@ -451,7 +455,7 @@ def _single_calls(call: ast.FunctionCall) -> Iterator[ast.FunctionCall]:
         yield replace(call, arguments=(argument,), position=argument.position, is_built_in=True)
 
 
-def _with_definitions(calls: list[Call], reference: ast.FunctionTable) -> list[Call]:
+def _with_definitions(calls: list[Call], reference: ast.FunctionTable | ast.RowDefinition) -> list[Call]:
     """The calls with the row type of `AS (name type, ...)`, which functions returning `record` require."""
     needs = [call.type is RECORD and bool(call.function.routine or not call.function.columns) for call in calls]
     if not any(needs) and not reference.types:

@@ -84,6 +84,7 @@ def create_type(
             "CREATE DOMAIN",
             UserType(name, type_, statement.not_null, base.default if base else None, id=0, base=base),
         )
+        new = replace(new, not_null_name=statement.not_null_name)
         if statement.default is not None:
             new = _with_default(new, statement.default)
         for check in statement.checks:
@@ -215,12 +216,19 @@ def _altered(old: UserType, action: ast.TypeAlteration, tables: TableNames) -> U
             return old
         case ast.ChangeAttributes():
             return changed_attributes(old, action, tables)
+        case ast.RenameConstraint() if action.constraint.name == old.not_null_constraint:
+            return replace(old, not_null_name=action.new_name.name)
+        case ast.DropConstraint() if action.constraint.name == old.not_null_constraint:
+            return replace(old, not_null=False)
         case ast.RenameConstraint() | ast.ValidateConstraint():
             return _with_changed_check(old, action)
         case ast.SetDefault():
             return _with_default(old, action.default)
         case ast.SetNotNull():
-            return replace(old, not_null=action.not_null)
+            name = None if action.column.name == "value" else action.column.name
+            return (
+                old if old.not_null == action.not_null else replace(old, not_null=action.not_null, not_null_name=name)
+            )
         case ast.Check():
             return _with_check(old, action)
         case ast.DropConstraint():

@@ -71,6 +71,14 @@ class DerivedTable(Located):
     lateral: bool = False
 
 
+class RowDefinition(Located):
+    """`AS (name type, ...)` after a function in ROWS FROM."""
+
+    columns: tuple[Identifier, ...]
+    types: tuple[TypeName, ...]
+    position: int
+
+
 class FunctionTable(Located):
     """One or more functions in FROM: `function(...)` or `ROWS FROM (function(...), ...)`.
 
@@ -79,6 +87,7 @@ class FunctionTable(Located):
 
     Attributes:
         types: the column types, if the list defines them: `json_to_record(x) AS t (a INTEGER, b TEXT)`.
+        definitions: one for each call, if any call has its own.
     """
 
     calls: tuple[FunctionCall, ...]
@@ -88,6 +97,7 @@ class FunctionTable(Located):
     position: int
     types: tuple[TypeName, ...] = ()
     known: Known | None = None
+    definitions: tuple[RowDefinition | None, ...] = ()
 
 
 class JoinKind(Enum):

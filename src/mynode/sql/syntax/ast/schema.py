@@ -113,6 +113,7 @@ class CreateDomain(Located):
     not_null: bool
     checks: tuple[Check, ...]
     position: int
+    not_null_name: str | None = None
 
 
 class DropType(Located):

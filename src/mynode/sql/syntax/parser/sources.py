@@ -150,11 +150,15 @@ def _parse_rows_from(cursor: Cursor) -> ast.FunctionTable:
     position = cursor.advance().position
     cursor.advance()
     cursor.expect("(")
-    calls = [_parse_call(cursor, parse_table(cursor))]
-    while cursor.accept(","):
+    calls, definitions = list[ast.FunctionCall](), list[ast.RowDefinition | None]()
+    while not calls or cursor.accept(","):
         calls.append(_parse_call(cursor, parse_table(cursor)))
+        definitions.append(ast.RowDefinition(*_parse_definitions(cursor), position) if cursor.accept("AS") else None)
     cursor.expect(")")
-    return _parse_function_table(cursor, calls, position)
+    found = _parse_function_table(cursor, calls, position)
+    if any(each and (found.types or not each.types) for each in definitions):
+        raise SqlSyntaxError("a function in ROWS FROM can have one list of columns, with types", position=position)
+    return replace(found, definitions=tuple(definitions)) if any(definitions) else found
 
 
 def _parse_call(cursor: Cursor, name: ast.TableName) -> ast.FunctionCall:

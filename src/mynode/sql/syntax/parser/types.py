@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from msgspec.structs import replace
 
+from mynode.base.sql_errors import SqlSyntaxError
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.indexes import parse_default, parse_stored_expression
@@ -110,9 +111,11 @@ def _parse_domain_change(cursor: Cursor, position: int) -> ast.TypeAlteration:
         cursor.expect("CONSTRAINT")
         return ast.ValidateConstraint(parse_column(cursor), position)
     if cursor.accept("ADD"):
-        check = parse_table_constraint(cursor)
-        if isinstance(check, ast.Check):
-            return check
+        name = parse_column(cursor) if cursor.accept("CONSTRAINT") else None
+        if cursor.accept_words("NOT", "NULL"):
+            return ast.SetNotNull(name or value, True, position)
+        if isinstance(check := parse_table_constraint(cursor), ast.Check):
+            return replace(check, name=name.name if name else None)
     elif cursor.accept("SET") or cursor.accept("DROP"):
         if cursor.accept("DEFAULT"):
             return ast.SetDefault(value, parse_stored_expression(cursor) if is_set else None, position)
@@ -149,22 +152,27 @@ def parse_create_domain(cursor: Cursor, position: int) -> ast.CreateDomain:
     cursor.accept("AS")
     type_, default, not_null = parse_type(cursor), None, False
     checks: list[ast.Check] = []
+    not_null_name, said = None, set[str]()
     while True:
         constraint = cursor.name("a constraint name").value if cursor.accept("CONSTRAINT") else None
-        start = cursor.token.position
+        start, word = cursor.token.position, cursor.symbol
+        if word in said & {"DEFAULT"} or {word, *said} >= {"NOT", "NULL"}:
+            what = "multiple default expressions" if word == "DEFAULT" else "conflicting NULL/NOT NULL constraints"
+            raise SqlSyntaxError(what, position=start)
+        said.add(word)
         if cursor.accept("CHECK"):
             cursor.expect("(")
             checks.append(ast.Check(constraint, parse_stored_expression(cursor), None, start))
             cursor.expect(")")
         elif cursor.accept_words("NOT", "NULL"):
-            not_null = True
+            not_null, not_null_name = True, constraint
         elif cursor.accept("DEFAULT"):
             default, collation = parse_default(cursor)
             type_ = replace(type_, collation=collation or type_.collation)
         elif cursor.symbol == "COLLATE":
             type_ = with_collation(cursor, type_)
         elif not cursor.accept("NULL"):
-            return ast.CreateDomain(name, type_, default, not_null, tuple(checks), position)
+            return ast.CreateDomain(name, type_, default, not_null, tuple(checks), position, not_null_name)
 
 
 def parse_drop_type(cursor: Cursor, position: int) -> ast.DropType:
