@@ -613,6 +613,10 @@ class InvalidJsonSubscriptError(JsonPathError):
     sqlstate = "22033"
 
 
+class InvalidJsonModifierError(InvalidParameterValueError, JsonPathError):
+    pass
+
+
 class SeveralJsonItemsError(JsonPathError):
     sqlstate = "22034"
 

@@ -70,10 +70,10 @@ class Names:
             self.statement(each)
             del self.statements[each]
 
-    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool]]:
+    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool, tuple[ColumnInfo, ...]]]:
         """See `ProtocolNames.listed`."""
         return [
-            (name, each.prepare or each.sql, each.parameter_oids, bool(each.prepare))
+            (name, each.prepare or each.sql, each.parameter_oids, bool(each.prepare), each.known_columns)
             for name, each in self.statements.items()
             if name
         ]

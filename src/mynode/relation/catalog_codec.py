@@ -332,7 +332,7 @@ def _encode_user_type(type_: UserType) -> _Fields:
         for check in type_.checks
     ]
     more = {"id": type_.id, "base": type_.base and _encode_user_type(type_.base), "comment": type_.comment}
-    fields |= {"is_array": type_.is_array, "dropped": type_.dropped}
+    fields |= {"is_array": type_.is_array, "dropped": type_.dropped, "not_null_name": type_.not_null_name}
     return _without_defaults({**fields, "default": type_.default, "checks": checks, **more}, required=("name",))
 
 

@@ -175,8 +175,8 @@ class ProtocolNames(Protocol):
     def deallocate(self, name: str | None) -> None:
         """Remove a statement; with None, all that have names. Raises `InvalidStatementNameError`."""
 
-    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool]]:
-        """For each named statement: its name, its text, the oids of its parameters, and whether PREPARE made it."""
+    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool, tuple[ColumnInfo, ...]]]:
+        """For each named statement: name, text, the oids of its parameters, whether PREPARE made it, known columns."""
 
     def portal_names(self) -> Iterable[str]:
         """The names of the portals."""

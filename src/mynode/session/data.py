@@ -712,7 +712,7 @@ class SessionData:
         """See `SessionSettings.statement_rows`."""
         if table == CURSORS_TABLE:
             return cursor_rows(self.cursors, self.backend.client.names)
-        return prepared_rows(self.state.prepared, self.backend.client.names)
+        return prepared_rows(self.state.prepared, self.result_types, self.backend.client.names)
 
     def restore(self, encoded: bytes) -> None:
         """Adopt the state that a client sends after it has reconnected or moved from another node.

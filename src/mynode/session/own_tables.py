@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Mapping
+from collections.abc import Iterable, Mapping, Sequence
 
-from mynode.session.api import ProtocolNames
+from mynode.session.api import ColumnInfo, ProtocolNames
 from mynode.session.cursors import Cursors
 from mynode.sql.catalog.types import format_type
 from mynode.sql.execution import prepared_calls
@@ -26,15 +26,24 @@ def cursor_rows(cursors: Cursors, names: ProtocolNames | None) -> tuple[str, lis
     return "name statement is_holdable is_binary is_scrollable", rows
 
 
-def prepared_rows(of_sql: Mapping[str, str], names: ProtocolNames | None) -> tuple[str, list[Row]]:
+def prepared_rows(
+    of_sql: Mapping[str, str], results: Mapping[str, tuple[str, Sequence[ColumnInfo]]], names: ProtocolNames | None
+) -> tuple[str, list[Row]]:
     """The columns and rows of `pg_prepared_statements`. For MyNode's own clients, only declared types are listed."""
     listed = names.listed() if names else ()
-    rows: list[Row] = [(name, text, _types(oids), from_sql) for name, text, oids, from_sql in listed]
+    rows: list[Row] = [
+        (name, text, _types(oids), is_sql, _results(found)) for name, text, oids, is_sql, found in listed
+    ]
     for name, text in of_sql.items():
         if isinstance(tree := parse(text), ast.Prepare):
             types = prepared_calls.declared_types(tree).values()
-            rows.append((name, text, tuple(ObjectId((each.domain or each).oid, str(each)) for each in types), True))
-    return "name statement parameter_types from_sql", rows
+            parameters = tuple(ObjectId((each.domain or each).oid, str(each)) for each in types)
+            rows.append((name, text, parameters, True, _results(results.get(name, ("", ()))[1])))
+    return "name statement parameter_types from_sql result_types", rows
+
+
+def _results(columns: Sequence[ColumnInfo]) -> tuple[ObjectId, ...] | None:
+    return _types(column.sql_type.oid for column in columns) or None
 
 
 def _types(oids: Iterable[int]) -> tuple[ObjectId, ...]:

@@ -48,6 +48,7 @@ _TIMEOUT_S: Final = 24 * 3600.0
 _SETTINGS: Final = (
     "search_path = ''",
     "timezone = 'UTC'",
+    "datestyle = iso",
     "intervalstyle = postgres",
     "extra_float_digits = 1",
     "statement_timeout = 0",

@@ -56,6 +56,7 @@ _AT_ONCE: Final = 100_000
 """So many characters or elements can be checked without a pause."""
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
 _LOWER_BOUNDS: Final = re.compile(r"\[([+-]?\d+):")
+_UPPER_BOUNDS: Final = re.compile(r"([+-]?\d{1,10})\]")
 _FEW_ELEMENTS: Final = 256
 _NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
 
@@ -243,13 +244,19 @@ def parse_array(
         raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
     start = bounds.end() if bounds else 0
     try:
-        return _parsed(text, start, parse_element)
+        return _within(bounds and bounds[1], _parsed(text, start, parse_element))
     except _MalformedError as error:
         raise InvalidTextRepresentationError(f'malformed array literal: "{text[:60]}"', detail=str(error)) from None
 
 
 class _MalformedError(Exception):
     """The text is not an array. The message says why."""
+
+
+def _within(bounds: str | None, array: Array) -> Array:
+    if bounds and tuple(map(int, _UPPER_BOUNDS.findall(bounds))) != dimensions(array):
+        raise _MalformedError("Specified array dimensions do not match array contents.")
+    return array
 
 
 def _parsed(text: str, start: int, parse_element: Callable[[str], Value]) -> Array:

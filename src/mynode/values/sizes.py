@@ -14,6 +14,7 @@ from mynode.values.documents import Json, Jsonb
 from mynode.values.embeddings.classes import CLASSES
 from mynode.values.ranges import Multirange
 from mynode.values.records import Record
+from mynode.values.sorted_texts import SortedText
 from mynode.values.types import Row
 
 _SAMPLED: Final = 16
@@ -21,7 +22,7 @@ _ROW_BYTES: Final = 72
 _VALUE_BYTES: Final = 40
 _RANGE_BYTES: Final = 250
 _OF_ANY_SIZE: Final = frozenset(
-    (str, bytes, Decimal, Citext, Collated, Json, Jsonb, Record, Multirange, tuple, list, Ext, *CLASSES)
+    (str, bytes, Decimal, Citext, Collated, SortedText, Json, Jsonb, Record, Multirange, tuple, list, Ext, *CLASSES)
 )
 
 

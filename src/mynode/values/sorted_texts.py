@@ -55,6 +55,11 @@ def lsn_of(number: int) -> SortedText:
     return SortedText(f"{number >> 32:X}/{number & 0xFFFF_FFFF:X}", _ORDERS["L"])
 
 
+def is_lsn(value: SortedText) -> bool:
+    """Whether it is a `pg_lsn` rather than an `ltree`."""
+    return value.folding is _ORDERS["L"]
+
+
 def number_of_lsn(lsn: Citext) -> int:
     """The inverse of `lsn_of`."""
     return int(lsn.folded, 16)

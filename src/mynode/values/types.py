@@ -89,6 +89,7 @@ from mynode.values.infinite_times import (
 from mynode.values.intervals import FIELDS, FULL_PRECISION, InfiniteInterval, Interval
 from mynode.values.ranges import Multirange, Range
 from mynode.values.records import Record
+from mynode.values.sorted_texts import SortedText, is_lsn
 
 
 @dataclass(frozen=True, slots=True, order=True)
@@ -911,6 +912,10 @@ def is_later_name(name: str) -> bool:
 # --- Python values ---------------------------------------------------------------------------------------------------
 
 
+class _Lsn:
+    """Stands for a `SortedText` that is a `pg_lsn`."""
+
+
 class _AwareInfinite(InfiniteTimestamp):
     """Like `AwareDatetime`, for infinite values."""
 
@@ -955,6 +960,8 @@ _TYPES_OF_PYTHON: Final[dict[type, SqlType]] = {
     Inet: INET,
     Citext: CITEXT,
     **{EMBEDDING_CLASSES[each.name]: each for each in EMBEDDINGS},
+    SortedText: LTREE,
+    _Lsn: PG_LSN,
     Json: JSON,
     Jsonb: JSONB,
 }
@@ -983,6 +990,8 @@ def python_types(values: Sequence[Value], null: type = NoneType) -> tuple[type, 
 
 
 def _python_type(value: Value) -> type:
+    if type(value) is SortedText and is_lsn(value):
+        return _Lsn
     if isinstance(value, datetime) and value.tzinfo is not None:
         return _AwareInfinite if type(value) is InfiniteTimestamp else AwareDatetime
     if type(value) is int and not -MAX_INTEGER <= value <= MAX_INTEGER:

@@ -93,6 +93,13 @@ ALTER DEFAULT PRIVILEGES IN SCHEMA app GRANT EXECUTE ON FUNCTIONS TO clerk;
 ALTER FUNCTION app.stays OWNER TO clerk;
 ALTER MATERIALIZED VIEW app.later OWNER TO clerk;
 ALTER TYPE lib.address OWNER TO clerk;
+CREATE DOMAIN app.given AS text CONSTRAINT present NOT NULL;
+CREATE VIEW app.documents AS
+SELECT j.*, json_object('a': j.a, 'b': json_value(to_jsonb(g.bio), '$' DEFAULT 'none' ON EMPTY) ABSENT ON NULL) AS whole, r.*
+FROM app.guest AS g TABLESAMPLE BERNOULLI (50) REPEATABLE (1),
+    json_table(to_jsonb(g.tenant), '$' COLUMNS (n FOR ORDINALITY, a text PATH '$')) AS j,
+    ROWS FROM (jsonb_to_recordset('[]') AS (c integer)) WITH ORDINALITY AS r;
+
 COMMENT ON POLICY own ON app.guest IS 'by tenant';
 COMMENT ON TRIGGER noted ON app.guest IS 'keeps the log';
 COMMENT ON MATERIALIZED VIEW app.moods IS 'refreshed at night';

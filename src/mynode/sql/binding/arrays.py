@@ -9,7 +9,7 @@ from mynode.base.sql_errors import (
     DatatypeMismatchError,
     IndeterminateDatatypeError,
     ProgramLimitExceededError,
-    UndefinedFunctionError,
+    WrongObjectTypeError,
 )
 from mynode.sql import plan
 from mynode.sql.binding.coercion import as_regtype, beside_regtypes, common_type, with_collation_of
@@ -132,7 +132,7 @@ def compared_with_array(
     """
     symbol, with_all = node.operator.value, node.quantifier is ast.Quantifier.ALL
     if array.type is not UNKNOWN and array.type.element is None:
-        raise DatatypeMismatchError("op ANY/ALL (array) requires array on right side", position=node.position)
+        raise WrongObjectTypeError("op ANY/ALL (array) requires array on right side", position=node.position)
     element = whole_type(array).element or UNKNOWN
     sample: Expression = Constant(None, element.base, element)
     if (own := calls.own_comparison(symbol, left, sample, node.position)) is not None:
@@ -146,7 +146,7 @@ def compared_with_array(
     function = resolve_operator(symbol, (left.type, sample.type), node.position, calls.search(()))
     function = collations.function_for(function, (left, sample), node.position) if is_collated else function
     if function.result is not BOOLEAN:
-        raise UndefinedFunctionError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
+        raise WrongObjectTypeError("op ANY/ALL (array) requires operator to yield boolean", position=node.position)
     wanted = _array_for(function.parameters[1], node)
     if sample.type is NAME:
         array = calls.coerced(array, _array_for(NAME, node), CastLevel.IMPLICIT, node.position)

@@ -45,6 +45,7 @@ from mynode.values.types import (
     BIT,
     BOOLEAN,
     BPCHAR,
+    BYTEA,
     CITEXT,
     DENSE_EMBEDDINGS,
     HSTORE,
@@ -332,6 +333,8 @@ class TypedCalls:
 def _has_own_concatenation(types: Sequence[SqlType]) -> bool:
     """Whether `||` joins arrays, documents or the like, rather than texts."""
     known = set(types) - {UNKNOWN}
+    if known == {BYTEA}:
+        return not by_older_rules()
     return any(type_.category is Category.ARRAY or type_ is LTREE for type_ in types) or (
         len(known) == 1 and known <= _CONCATENATED
     )

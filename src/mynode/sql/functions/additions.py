@@ -16,6 +16,7 @@ from mynode.relation.extensions import NO_ADDITIONS, Additions
 from mynode.relation.names import search_path
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.inet import MACADDR8_FUNCTIONS
+from mynode.sql.functions.records import IMAGE_OPERATORS
 from mynode.sql.syntax.keywords import quoted
 lazy from mynode.sql.extensions import (
     citext,
@@ -65,6 +66,7 @@ def _by_owner() -> Mapping[str | None, Sequence[Function]]:
             *MACADDR8_FUNCTIONS,
             *information.FUNCTIONS,
             *replication.FUNCTIONS,
+            *IMAGE_OPERATORS,
         ),
         "citext": citext.FUNCTIONS,
         "fuzzystrmatch": similar_words.FUNCTIONS,

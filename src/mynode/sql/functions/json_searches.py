@@ -30,7 +30,9 @@ from mynode.base.sql_errors import (
     DivisionByZeroError,
     InvalidDatetimeError,
     InvalidJsonDatetimeError,
+    InvalidJsonModifierError,
     InvalidJsonSubscriptError,
+    InvalidParameterValueError,
     InvalidTextRepresentationError,
     InvalidTimeZoneOffsetError,
     JsonArrayNotFoundError,
@@ -512,7 +514,10 @@ def _as_number(item: Item, method: str, modifiers: tuple[int, ...]) -> Item:
             raise NonNumericJsonItemError(
                 "argument of jsonpath item method .decimal() is out of range for type integer"
             )
-        type_ = type_named("NUMERIC", modifiers) or type_
+        try:
+            type_ = type_named("NUMERIC", modifiers) or type_
+        except InvalidParameterValueError as error:
+            raise InvalidJsonModifierError(error.message) from None
     if number is not None:
         text = format_numeric(with_scale(number, 0) if type_ in INTEGERS else number)
     if text is None:

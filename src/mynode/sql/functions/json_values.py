@@ -7,7 +7,7 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from datetime import datetime
+from datetime import date, datetime
 from decimal import Decimal
 from functools import cache, lru_cache, partial
 from itertools import filterfalse, product
@@ -68,6 +68,7 @@ def _writer(kind: type) -> Callable[[Any], str]:
         (float, lambda number: format_float(number) if math.isfinite(number) else f'"{format_float(number)}"'),
         (Decimal, lambda number: format_numeric(number) if number.is_finite() else f'"{format_numeric(number)}"'),
         (datetime, _timestamp),
+        (date, lambda day: f'"{format_datetime(day)}"'),
         (object, lambda value: quoted(format_text(value))),
     ]
     return str if kind is int else next(write for kinds, write in writers if issubclass(kind, kinds))
@@ -146,7 +147,7 @@ def _row(row: Record, in_lines: bool = False) -> str:
 def _key(value: Value) -> str:
     if isinstance(value, (Json, Record, tuple)):
         raise InvalidParameterValueError("key value must be scalar, not array, composite, or json")
-    return _timestamp(value) if isinstance(value, datetime) else quoted(format_text(value))
+    return written(value) if isinstance(value, date) else quoted(format_text(value))
 
 
 def _object(make: _Make, name: str, *arguments: Any) -> Json:

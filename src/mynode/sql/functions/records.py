@@ -8,7 +8,9 @@ from typing import Final
 
 from mynode.sql.functions.function import Function
 from mynode.values.records import Record
-from mynode.values.types import RECORD, SqlType
+from mynode.values.styles import usual_styles
+from mynode.values.text import format_text
+from mynode.values.types import BOOLEAN, RECORD, SqlType
 
 _KEPT: Final = 1_024
 ROW: Final = "row"
@@ -26,3 +28,18 @@ def row_function(type_: SqlType) -> Function:
     names = tuple(name for name, _ in type_.fields)
     parameters = tuple(entry for _, entry in type_.fields)
     return Function(ROW, parameters, type_, lambda *values: Record(names, values), strict=False)
+
+
+def _have_same_image(left: Record, right: Record) -> bool:
+    """Unlike `=`, it tells 1.0 from 1.00, and takes two NULLs for equal."""
+    with usual_styles():
+        return format_text(left) == format_text(right)
+
+
+IMAGE_OPERATORS: Final = (
+    Function("*=", (RECORD, RECORD), BOOLEAN, _have_same_image, is_operator=True, volatile=True),
+    Function(
+        "*<>", (RECORD, RECORD), BOOLEAN, lambda *rows: not _have_same_image(*rows), is_operator=True, volatile=True
+    ),
+)
+"""They count as volatile so that they stay above DISTINCT and GROUP BY, which do not tell such rows apart."""

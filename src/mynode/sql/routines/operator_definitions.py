@@ -39,7 +39,7 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import parse_cascade, parse_table, parse_type
 from mynode.sql.syntax.parser.roles import parse_role
-from mynode.sql.syntax.tokens import OTHER_OPERATOR, STRING
+from mynode.sql.syntax.tokens import END, IDENTIFIER, OTHER_OPERATOR, STRING
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import CITEXT, TEXTS, ObjectId, Row, holds_the_same
 
@@ -107,6 +107,8 @@ def _symbol(cursor: Cursor) -> ast.TableName:
     if cursor.following.symbol == ".":
         schema = cursor.word("a schema").value
         cursor.advance()
+    if cursor.symbol in (END, IDENTIFIER, "("):
+        raise cursor.error()
     token = cursor.advance()
     if cursor.symbol != "(" or (token.symbol != OTHER_OPERATOR and token.value not in _INFIXES | _PREFIXES):
         raise FeatureNotSupportedError(

@@ -2,6 +2,8 @@
 
     name LIKE 'ab_d%'    name ~ '^ab.d'    starts_with(name, 'ab')    each implies    name >= 'ab' AND name < 'ac'
 
+Likewise, `path <@ 'a.b'` is a range of `ltree` values.
+
 A pattern in a parameter may have no prefix. So it gets a range only in the variants of the plan for which statistics
 show a narrow one (`sql.variants`).
 """
@@ -22,7 +24,8 @@ from mynode.sql.optimizer.estimate import has_statistics
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.optimizer.selectivity import known
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_steady
-from mynode.values.types import TEXT
+from mynode.values.sorted_texts import ltree_of
+from mynode.values.types import LTREE, TEXT
 
 NARROW: Final = 0.05
 """A range with a greater share of the rows is not worth a variant of the plan."""
@@ -82,9 +85,18 @@ _BOUNDS: Final = {
 }
 
 
+_AFTER_DESCENDANTS: Final = Function(
+    "after_descendants", (LTREE,), LTREE, lambda path: ltree_of(f"{path.text}!" if path.text else _LAST)
+)
+"""`!` sorts before all characters of labels."""
+
+
 def as_like(condition: Expression) -> Call | None:
-    """The condition, if it matches plain texts with a pattern that is the same for all rows."""
+    """The condition, if it matches plain texts with a pattern that is the same for all rows, or paths with a root."""
     match condition:
+        case Call(Function(name="<@" | "@>" as name, routine=None), (left, right)) if left.type is right.type is LTREE:
+            path, root = (left, right) if name == "<@" else (right, left)
+            return Call(condition.function, (path, root)) if is_steady(root) else None
         case Call(Function(name=name, routine=None), (operand, *pattern)) if name in _BOUNDS and operand.type is TEXT:
             return condition if all(map(is_steady, pattern)) else None
     return None
@@ -93,8 +105,12 @@ def as_like(condition: Expression) -> Call | None:
 def prefix_range(scan: plan.Scan, keys: Sequence[Expression], condition: Expression) -> Iterator[Comparison]:
     """Both ends of the range, if the condition has a pattern for one of these keys."""
     if (like := as_like(condition)) is not None and (operand := like.arguments[0]) in keys:
-        bounds = [folded(Call(function, like.arguments[1:])) for function in _BOUNDS[like.function.name]]
-        if _is_narrow(scan, operand, bounds):
+        is_path = operand.type is LTREE
+        if is_path:
+            bounds = [like.arguments[1], folded(Call(_AFTER_DESCENDANTS, like.arguments[1:]))]
+        else:
+            bounds = [folded(Call(function, like.arguments[1:])) for function in _BOUNDS[like.function.name]]
+        if is_path or _is_narrow(scan, operand, bounds):
             for operator, bound in zip(_OPERATORS, bounds, strict=True):
                 yield Comparison(operand, operator, (bound,), condition)
 
