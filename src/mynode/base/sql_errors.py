@@ -589,10 +589,6 @@ class InvalidSavepointError(SqlError):
     sqlstate = "3B001"
 
 
-class EmptyStringError(SqlError):
-    sqlstate = "2200F"
-
-
 class InvalidSampleSeedError(SqlError):
     sqlstate = "2202G"
 
@@ -611,10 +607,6 @@ class InvalidJsonDatetimeError(JsonPathError):
 
 class InvalidJsonSubscriptError(JsonPathError):
     sqlstate = "22033"
-
-
-class InvalidJsonModifierError(InvalidParameterValueError, JsonPathError):
-    pass
 
 
 class SeveralJsonItemsError(JsonPathError):

@@ -132,7 +132,8 @@ _CASTS: Final = """SELECT oid::text, concat(
 _DOMAINS: Final = f"""SELECT t.oid::text, concat(format('CREATE DOMAIN %I.%I AS ', nspname, typname),
         format_type(typbasetype, typtypmod), {_COLLATE.format("t.typcollation", "t.typbasetype")},
         ' DEFAULT ' || typdefault,
-        (SELECT string_agg(format(' CONSTRAINT %I %s', conname, pg_get_constraintdef(c.oid)), '' ORDER BY conname)
+        (SELECT string_agg(concat(' CONSTRAINT ' || quote_ident(nullif(conname, typname || '_not_null')), ' ',
+                pg_get_constraintdef(c.oid)), '' ORDER BY contype DESC, conname)
             FROM pg_constraint AS c WHERE contypid = t.oid))
     FROM pg_type AS t JOIN pg_namespace AS n ON n.oid = typnamespace WHERE typtype = 'd' ORDER BY t.oid"""
 _COMPOSITES: Final = f"""SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.oid::regtype,

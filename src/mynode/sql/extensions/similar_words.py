@@ -7,7 +7,7 @@ from itertools import chain, pairwise
 from typing import Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import EmptyStringError, InvalidParameterValueError, NumericOutOfRangeError
+from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ZeroLengthStringError
 from mynode.sql.extensions.available import members_of
 from mynode.sql.functions.function import Function
 from mynode.values.types import INTEGER, MAX_INTEGER, TEXT
@@ -74,7 +74,7 @@ def _metaphone(text: str, length: int) -> str:
         what = "output" if length > _LONGEST else "argument"
         raise InvalidParameterValueError(f"{what} exceeds the maximum length of {_LONGEST} bytes")
     if length <= 0:
-        raise EmptyStringError("output cannot be empty string")
+        raise ZeroLengthStringError("output cannot be empty string")
     word = text.encode().upper().decode("latin-1")
     code, at = "", next((at for at, letter in enumerate(word) if letter in _DIGITS), len(word))
     if found := _FIRST_SOUND.match(word, at):

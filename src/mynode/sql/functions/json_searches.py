@@ -30,7 +30,6 @@ from mynode.base.sql_errors import (
     DivisionByZeroError,
     InvalidDatetimeError,
     InvalidJsonDatetimeError,
-    InvalidJsonModifierError,
     InvalidJsonSubscriptError,
     InvalidParameterValueError,
     InvalidTextRepresentationError,
@@ -507,6 +506,10 @@ def _read(text: str, method: str, type_: SqlType) -> Any:
         ) from None
 
 
+class _ModifierError(InvalidParameterValueError, JsonPathError):
+    """Like other errors of a path, it can be silent."""
+
+
 def _as_number(item: Item, method: str, modifiers: tuple[int, ...]) -> Item:
     type_, number, text = _NUMBER_TYPES[method], _number(item), _string(item)
     if modifiers:
@@ -517,7 +520,7 @@ def _as_number(item: Item, method: str, modifiers: tuple[int, ...]) -> Item:
         try:
             type_ = type_named("NUMERIC", modifiers) or type_
         except InvalidParameterValueError as error:
-            raise InvalidJsonModifierError(error.message) from None
+            raise _ModifierError(error.message) from None
     if number is not None:
         text = format_numeric(with_scale(number, 0) if type_ in INTEGERS else number)
     if text is None:
