@@ -428,6 +428,22 @@ async def test_drivers_get_and_send_whole_types(url: str) -> None:
     assert await in_thread(lambda: asyncio.run(work())) == (("cat ", 3), ["a "], (True, False))
 
 
+async def test_drivers_get_and_send_positions_ids_and_paths(url: str) -> None:
+    async def work() -> object:
+        connection = await asyncpg.connect(url)
+        await connection.execute("CREATE EXTENSION ltree")
+        query = "SELECT $1::pg_lsn + 1, $2::xid8, $3::pg_snapshot, $4::ltree || 'b', $5::macaddr8"
+        row = await connection.fetchrow(query, 2**40, 7, (3, 9, (5,)), "a", "08:00:2b:01:02:03")
+        await connection.close()
+        with psycopg.connect(url) as other:
+            other.execute("SET datestyle = German")
+            days = other.execute("SELECT DATE '2026-02-03' FROM generate_series(1, 300)").pgresult
+        return tuple(row), days.get_value(299, 0)
+
+    row = 2**40 + 1, 7, (3, 9, (5,)), "a.b", "08:00:2b:ff:fe:01:02:03"
+    assert await in_thread(lambda: asyncio.run(work())) == (row, b"03.02.2026")
+
+
 async def test_asyncpg_prepares_again_when_a_column_changes_its_type(url: str) -> None:
     async def work() -> list[object]:
         connection = await asyncpg.connect(url)

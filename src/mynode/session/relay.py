@@ -199,11 +199,12 @@ class MirroredNames:
                 self._deallocated.add(each)
             self.has_changes = True
 
-    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool]]:
+    def listed(self) -> Iterable[tuple[str, str, tuple[int, ...], bool, tuple[ColumnInfo, ...]]]:
         """See `ProtocolNames.listed`."""
         kept = ((name, each) for name, each in self._statements.items() if name not in self._deallocated)
-        return [(name, each.text, each.oids, each.is_from_sql) for name, each in kept] + [
-            (name, each.whole, tuple(type_.oid for type_ in each.types), True) for name, each in self._added.items()
+        return [(name, each.text, each.oids, each.is_from_sql, each.columns) for name, each in kept] + [
+            (name, each.whole, tuple(type_.oid for type_ in each.types), True, each.columns)
+            for name, each in self._added.items()
         ]
 
     def portal_names(self) -> Iterable[str]:

@@ -124,7 +124,8 @@ def function_for(function: Function, operands: Sequence[Expression], position: i
         return function if key is None else orders.by_keys(function, key)
     if name in ("array_sort", "width_bucket"):
         array = function.parameters[name == "width_bucket"]
-        key = array.element and orders.sort_function(array, operands[name == "width_bucket" :][:1], position)
+        own = operands[name == "width_bucket" :][:1]
+        key = None if array.element is None else orders.sort_function(array, own, position)
         return function if key is None else _in_order_of(function, key)
     if function.parameters[:1] != (TEXT,) or function.extension is not None:
         return function

@@ -296,7 +296,9 @@ class FromPlanner:
         if table.partitioning is not None:
             marker = self._ids.column(ROW_KEY, BYTEA, nullable=True)
             row_key = row_key and marker
-        scanned_key = marker or row_key or (reference.sample and self._ids.column(ROW_KEY, BYTEA, nullable=False))
+        scanned_key = marker or row_key
+        if scanned_key is None and reference.sample is not None:
+            scanned_key = self._ids.column(ROW_KEY, BYTEA, nullable=False)
         scan = plan.Scan(table, self._ids.of_table(table, name), scanned_key, is_locked=bool(self._locking))
         note_meaning(reference.table, table)
         ordinals = () if table.primary_key is None else table.primary_key.columns

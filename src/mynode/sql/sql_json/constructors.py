@@ -200,7 +200,10 @@ def _first_duplicate(text: str) -> str | None:
         inner = next(filter(None, (found for _, found in members)), None)
         return inner or duplicate_key([quoted(unquoted(key)) for key, _ in members])
 
-    return fold(text, lambda _: None, lambda found: next(filter(None, found), None), of_object)
+    def of_array(found: list[str | None]) -> str | None:
+        return next(filter(None, found), None)
+
+    return fold(text, lambda _: None, of_array, of_object)
 
 
 def _with_unique_keys(document: Json) -> Json:
