@@ -61,7 +61,9 @@ class Roles:
     def statements(self) -> Iterator[str]:
         """CREATE ROLE and GRANT."""
         may_read = value(self._source, "SELECT has_table_privilege('pg_catalog.pg_authid', 'SELECT')")
-        passwords = dict(self._source.execute("SELECT oid, rolpassword FROM pg_authid").fetchall() if may_read else ())
+        passwords = dict[int, str | None](
+            self._source.execute("SELECT oid, rolpassword FROM pg_authid").fetchall() if may_read else ()
+        )
         for oid in self._new:
             role, password = self._roles[oid], passwords.get(oid) or ""
             words = [word if role[name] else f"NO{word}" for name, word in _ATTRIBUTES.items()]

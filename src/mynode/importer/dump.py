@@ -108,6 +108,7 @@ def unquoted(name: str) -> str:
     return name[1:-1].replace('""', '"') if name.startswith('"') else name.lower()
 
 
-def _statements_of(pieces: Iterator[str]) -> Iterator[str]:
+def _statements_of(pieces: Iterator[object]) -> Iterator[str]:
     """Without the commands for psql."""
-    return (each for piece in pieces if not piece.lstrip().startswith("\\") for each in split_statements(piece))
+    texts = (piece for piece in pieces if isinstance(piece, str) and not piece.lstrip().startswith("\\"))
+    return (statement for text in texts for statement in split_statements(text))

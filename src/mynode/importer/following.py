@@ -62,9 +62,15 @@ def _for_nodes(options: ImportOptions, source: Connection) -> str:
     """The source's connection string as a literal, with what this machine's environment has added to it."""
     info = source.info
     given = psycopg.conninfo.conninfo_to_dict(options.source)
-    added = {"host": info.host, "port": info.port, "dbname": info.dbname, "user": info.user}
+    added: dict[str, str | int | None] = {
+        "host": info.host,
+        "port": info.port,
+        "dbname": info.dbname,
+        "user": info.user,
+    }
     added |= {name: text for name, text in info.get_parameters().items() if name in ("sslmode", "sslrootcert")}
-    return string_literal(make_conninfo("", **{**added, **given, "password": info.password or None}))
+    added |= {**given, "password": info.password or None}
+    return string_literal(make_conninfo("", **added))
 
 
 class Following:

@@ -44,7 +44,17 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
 from mynode.base.pausing import in_portions, pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within
-from mynode.mvcc.keyspace import CATALOG, INDEXES, ROWS, TABLE_BYTES, after_prefix, crowded, is_of_table, table_of
+from mynode.mvcc.keyspace import (
+    CATALOG,
+    INDEXES,
+    ROWS,
+    SUBSCRIBED,
+    TABLE_BYTES,
+    after_prefix,
+    crowded,
+    is_of_table,
+    table_of,
+)
 from mynode.mvcc.locks import (
     ACCESS_EXCLUSIVE,
     ACCESS_SHARE,
@@ -72,7 +82,15 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation
 from mynode.relation.dependencies import relations_read_by
-from mynode.relation.keys import ABOVE, RecordKind, index_prefix_of_table, record_kind, row_prefix, table_record_key
+from mynode.relation.keys import (
+    ABOVE,
+    SUBSCRIPTIONS,
+    RecordKind,
+    index_prefix_of_table,
+    record_kind,
+    row_prefix,
+    table_record_key,
+)
 from mynode.relation.names import INTERNAL, RelationKey, is_temporary
 from mynode.relation.rows import rows_in
 from mynode.relation.schema import Table, View
@@ -316,11 +334,16 @@ def _can_be_loaded(table: Table) -> bool:
 
 
 def _add_rows(guarded: ReadSet, reads: ReadSet, known: Container[bytes], large: Container[bytes]) -> None:
-    """Add the reads of rows and index entries. Definitions are guarded only for tables that are locked."""
+    """Add the reads of rows and index entries. Definitions are guarded only for tables that are locked.
+
+    The records of subscriptions are guarded too, since they decide which worker may commit.
+    """
 
     def is_guarded(key: bytes) -> bool:
         pause_if_due()
-        return is_of_table(key) and (table := table_of(key)) in known and table not in large
+        if not is_of_table(key):
+            return key.startswith((SUBSCRIPTIONS, SUBSCRIBED))
+        return (table := table_of(key)) in known and table not in large
 
     for key in filter(is_guarded, reads.keys):
         guarded.add_key(key)

@@ -105,6 +105,10 @@ class Publisher:
                 return read_lsn(lsn)
         raise SourceError(f'replication slot "{slot}" is not ready yet, or is no logical slot')
 
+    async def end(self) -> int:
+        """The end of the source's log."""
+        return read_lsn((await self._query("IDENTIFY_SYSTEM"))[0][2] or "")
+
     async def _slot(self, slot: str) -> list[TextRow]:
         return await self._query(
             f"SELECT confirmed_flush_lsn, wal_status FROM pg_replication_slots WHERE slot_name = {string_literal(slot)}"

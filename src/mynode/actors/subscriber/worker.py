@@ -139,7 +139,7 @@ class Worker:
             if own.is_dropped:
                 await publisher.drop_slot(slot)
                 return await self._step(session, steps.Forget())
-            await self._step(session, steps.Claim(await self._confirmed(publisher, slot)))
+            await self._step(session, await self._claim(publisher, slot))
             if (progress := self._standing().progress).worker != self._id:
                 raise SerializationFailureError("another worker has taken over")
             self._position = progress.position
@@ -149,14 +149,19 @@ class Worker:
                 self._log.info("subscription is following", lsn=lsn_text(self._position))
                 await self._follow(session, publisher.connection)
 
-    async def _confirmed(self, publisher: Publisher, slot: str) -> int:
-        if (confirmed := await publisher.confirmed(slot)) is not None:
-            return confirmed
-        if self._standing().has_slot:
+    async def _claim(self, publisher: Publisher, slot: str) -> steps.Claim:
+        """Find or create the slot. The position is read first, since another worker may still move it."""
+        standing = self._standing()
+        confirmed, is_behind = await publisher.confirmed(slot), await publisher.end() < standing.progress.position
+        if standing.has_slot and confirmed is None:
             raise SlotLostError(slot, "no longer exists on the publisher")
-        if not self._own.creates_slot:
+        if standing.has_slot and is_behind:
+            raise SlotLostError(slot, "is on a publisher whose log ends before the subscription's position")
+        if confirmed is None and not self._own.creates_slot:
             raise SourceError(f'replication slot "{slot}" does not exist on the publisher', hint="Create it.")
-        return await publisher.create_slot(slot, for_failover=self._own.options.failover)
+        if confirmed is None:
+            confirmed = await publisher.create_slot(slot, for_failover=self._own.options.failover)
+        return steps.Claim(confirmed, is_behind)
 
     # --- first copies -------------------------------------------------------------------------------------------------
 

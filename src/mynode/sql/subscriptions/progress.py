@@ -29,6 +29,7 @@ from mynode.relation.subscriptions import (
     progress_of,
     put_copied,
     put_progress,
+    start_of,
 )
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.subscriptions.apply import Applier
@@ -59,7 +60,12 @@ def take_step(context: ExecutionContext) -> None:
     if isinstance(step.action, (Rows, Changes)) and progress.worker != step.worker:
         raise SerializationFailureError(f'another worker has taken over subscription "{step.name}"')
     match step.action:
-        case Claim(confirmed):
+        case Claim(confirmed, is_other_log):
+            if is_other_log:
+                progress = replace(progress, position=0, last_commit=0)
+                for member in own.tables:
+                    if start_of(transaction, own, member):
+                        put_copied(transaction, own, member, 0)
             progress = replace(_with_slot(progress, own, confirmed), worker=step.worker, pid=context.backend().pid)
         case Rows(oid, columns, rows, lsn):
             Applier(context, own).copy(oid, columns, rows)

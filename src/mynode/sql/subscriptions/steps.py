@@ -11,9 +11,15 @@ STATEMENT: Final = "ALTER SUBSCRIPTION $1"
 
 
 class Claim(Frozen, tag=True):
-    """From its commit on, no other worker can commit. `confirmed` is where the source's slot stands."""
+    """From its commit on, no other worker can commit.
+
+    Attributes:
+        confirmed: where the source's slot stands.
+        is_other_log: the position means nothing to the source of a newly named slot.
+    """
 
     confirmed: int
+    is_other_log: bool = False
 
 
 class Rows(Frozen, tag=True):
