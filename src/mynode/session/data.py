@@ -40,6 +40,7 @@ from mynode.base.sql_errors import (
     ActiveTransactionError,
     CannotChangeSettingError,
     NoActiveTransactionError,
+    PrerequisiteStateError,
     UndefinedSettingError,
 )
 from mynode.base.versions import OLDER_MEMBERS
@@ -335,6 +336,15 @@ class SessionData:
         """See `AdvisoryLocks.unlock_all`."""
         if self.tape is None or self.tape.given is None:  # A replay repeats no effect.
             self.advisory.unlock_all()
+
+    def forbid_replay(self) -> None:
+        """See `SessionSettings.forbid_replay`."""
+        if self.tape is not None:
+            if self.tape.given is not None:
+                raise PrerequisiteStateError(
+                    "the node was lost during a statement that cannot be repeated", hint="It may have taken effect."
+                )
+            self.tape.is_incomplete = True
 
     def take_index(self) -> int:
         """See `SessionSettings.take_index`."""

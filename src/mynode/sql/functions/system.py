@@ -91,6 +91,9 @@ class SessionSettings(Protocol):
     def unlock_all(self) -> None:
         """Release the advisory locks of the session level."""
 
+    def forbid_replay(self) -> None:
+        """An effect follows that no tape can hold. Raises `PrerequisiteStateError` if this is a replay already."""
+
     def take_index(self) -> int:
         """An index of the log that nobody else gets. It waits for a majority of the nodes."""
 

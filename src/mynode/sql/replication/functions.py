@@ -54,10 +54,12 @@ from mynode.values.types import (
 _SEGMENT_BYTES: Final = 2**24
 
 
-def _slots(context: ExecutionContext) -> Slots:
+def _slots(context: ExecutionContext, *, changes: bool = True) -> Slots:
     check_may_replicate(current_role(context.unrecorded_catalog()))
     if context.backend().newest_view() is None:
         raise FeatureNotSupportedError("replication slots are available only on a node")
+    if changes and context.settings is not None:
+        context.settings.forbid_replay()
     return node_slots()
 
 
@@ -69,8 +71,8 @@ def _create(context: ExecutionContext, name: str, plugin: str, is_temporary: boo
     return [(name, lsn_of(slot.position))]
 
 
-def _free_slot(context: ExecutionContext, name: str) -> tuple[Slots, Slot]:
-    slot = awaited((slots := _slots(context)).find, name)
+def _free_slot(context: ExecutionContext, name: str, *, changes: bool = True) -> tuple[Slots, Slot]:
+    slot = awaited((slots := _slots(context, changes=changes)).find, name)
     awaited(slots.check_free, slot, context.backend().pid)
     return slots, slot
 
@@ -106,7 +108,7 @@ def _changes(
         raise InvalidParameterValueError("the options must be pairs of a name and a value")
     if consumes:
         _check_runs_once(context)
-    slots, slot = _free_slot(context, name)
+    slots, slot = _free_slot(context, name, changes=consumes)
     check_readable(check_valid(slot, slot), context.transaction.database)
     view, namer = slots.newest_view(), OBJECT_NAMER.get()
     until, end = view.version, min(current_position(view), number_of_lsn(lsn) if lsn else 2**64)
