@@ -8,6 +8,7 @@ import subprocess
 import sys
 import time
 from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from pathlib import Path
 
 import psycopg
@@ -198,6 +199,30 @@ def yoyo(url):
         assert value(url, "SELECT count(*) FROM book") == 0
         backend.rollback_migrations(backend.to_rollback(migrations))
     assert value(url, "SELECT to_regclass('book')") is None
+
+
+def changes(url):
+    """The consumer of logical replication in psycopg2."""
+    import psycopg2.extras
+
+    cursor = psycopg2.connect(url, connection_factory=psycopg2.extras.LogicalReplicationConnection).cursor()
+    cursor.create_replication_slot("changes", output_plugin="test_decoding")
+    with psycopg.connect(url) as connection:
+        connection.execute("CREATE TABLE t (id int PRIMARY KEY)")
+    together(lambda n: value(url, f"INSERT INTO t VALUES ({n}) RETURNING id"))
+    cursor.start_replication("changes", decode=True, options={"skip-empty-xacts": "on"})
+    missing = {f"table public.t: INSERT: id[integer]:{n}" for n in range(20)}
+
+    def take(message):
+        if not message.payload.startswith(("BEGIN", "COMMIT")):
+            missing.remove(message.payload)
+        cursor.send_feedback(flush_lsn=message.data_start)
+        if not missing:
+            raise psycopg2.extras.StopReplication
+
+    with suppress(psycopg2.extras.StopReplication):
+        cursor.consume_stream(take)
+    assert not missing
 
 
 def pg_dump(url):

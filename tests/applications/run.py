@@ -20,7 +20,7 @@ HERE = Path(__file__).resolve().parent
 PYTHON = HERE.parents[1] / ".venv-applications" / "bin" / "python"
 PROGRAMS = (
     "django", "alembic", "sqlmodel", "peewee", "celery", "optuna",
-    "procrastinate", "langgraph", "apscheduler", "yoyo", "pg_dump", "failover",
+    "procrastinate", "langgraph", "apscheduler", "yoyo", "changes", "pg_dump", "failover",
 )  # fmt: skip
 TIMEOUT_S = 300
 
