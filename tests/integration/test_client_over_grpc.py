@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
+from typing import NoReturn
 
 import pytest
 import trio
@@ -50,6 +51,9 @@ class FakePorts:
 
     def __init__(self, node: FakeNode) -> None:
         self._node = node
+
+    def relay(self, *_: object) -> NoReturn:
+        raise NotImplementedError("like a node of the last release")
 
     def connect(self, user: str = "mynode", *, with_members: bool = False) -> FakeConnection:
         return FakeConnection(self._node.open_stream())

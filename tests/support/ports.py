@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections import defaultdict, deque
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from typing import NoReturn
 
 import trio
 
@@ -200,6 +201,9 @@ class ScriptedNode:
         self.watchers: list[SentMessages] = []
         self.measures = Measures(gauges=defaultdict(lambda: int))
         self.on_receive: Callable[[], None] = lambda: None
+
+    def relay(self, *_: object) -> NoReturn:
+        raise NotImplementedError("like a node of the last release")
 
     def connect(self, user: str = "mynode", *, with_members: bool = False) -> ScriptedConnection:
         if self.refusal is not None:

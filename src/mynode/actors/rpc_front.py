@@ -292,6 +292,7 @@ class RpcFrontActor:
         if slots.get(slot.id) is slot:
             del slots[slot.id]
         slot.has_ended = True
+        self._batches.send_replies()  # A relay sends nothing about a session after its end.
         slot.task.close()
         self._alarms.clear(slot.wake)
         self._count.value -= 1

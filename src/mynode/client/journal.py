@@ -121,8 +121,10 @@ class Journal:
             if trail.numbers is not None:
                 self._numbers = trail.numbers
 
-    def note(self, request: StatementRequest, names: Names | None, reply: StatementReply, told: Digest | None) -> None:
-        """The client gets this final reply. `told` has the earlier parts."""
+    def note(
+        self, request: StatementRequest | None, names: Names | None, reply: StatementReply, told: Digest | None
+    ) -> None:
+        """The client gets this final reply. `told` has the earlier parts. A BEGIN needs no `request`."""
         self.follow(reply.trail)
         if reply.transaction is TransactionStatus.IDLE:
             if self.is_open:
@@ -138,7 +140,7 @@ class Journal:
             self._opening = trail.opening or self._opening
             if trail.replay is Replay.IMPOSSIBLE:
                 self.forget()
-            elif trail.replay is Replay.NEEDED and self.entries is not None:
+            elif trail.replay is Replay.NEEDED and self.entries is not None and request is not None:
                 self._add(self.entries, replace(request, draws=trail.draws, runs_ahead=False), names, reply, told)
 
     def _add(

@@ -192,11 +192,12 @@ class LastingSession:
         else:
             self.lose(link, ConnectionFailedError("the connection was closed"))
 
-    def release(self) -> None:
-        """The inverse of `stay`, for a session that `is_idle`."""
-        if self.link is not None:
-            self.link.followers.pop(self.id, None)
-        self.link, self.is_closed = None, True
+    def release(self) -> Link | None:
+        """The inverse of `stay`, for a session that `is_idle`. Returns its link."""
+        link, self.link, self.is_closed = self.link, None, True
+        if link is not None:
+            link.followers.pop(self.id, None)
+        return link
 
     def move(self) -> None:
         """Go to the best node, in the background."""
@@ -250,6 +251,8 @@ class LastingSession:
                 self._take(self._pending[0], message)
         elif isinstance(message, Told) and self._has_arrived_by_now():
             self.journal.heard = max(self.journal.heard, message.signal.version)
+            if message.signal.ended is not None:  # A replay would bring a terminated transaction back.
+                self.journal.forget()
             self._owner.signal(message.signal)
         elif isinstance(message, Context):
             self._owner.follow(

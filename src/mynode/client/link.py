@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Awaitable, Callable
+from contextlib import suppress
+from math import inf
 from typing import Final, Protocol
 
 import trio
@@ -23,7 +25,7 @@ from mynode.session.api import (
     StatementReply,
     StatementRequest,
 )
-from mynode.session.relay import Ping, Pong, RelayReply, RelayRequest
+from mynode.session.relay import Credit, Gone, Ping, Pong, RelayReply, RelayRequest, Told
 from mynode.session.signals import UNASKED, Signal, lost
 
 FRAME_BYTES: Final = MAX_APPEND_BYTES
@@ -204,6 +206,8 @@ class Link:
 
     def follow(self, session_id: SessionId, follower: Follower) -> None:
         """Add a follower to this open relay."""
+        if not self.followers and self.is_ready:  # Nobody has pinged.
+            self.ready_at = self.heard_at
         self.followers[session_id] = follower
         self._followed.set()
 
@@ -270,9 +274,19 @@ class Link:
                     nursery.start_soon(self._until_failure, self._watch)
                     nursery.start_soon(self._until_failure, self._ping)
         finally:
+            farewells = [] if self.pong is None else self._farewells()
             self.fail(f"the connection to {self._address} was closed")
+            with trio.move_on_after(CLOSE_TIMEOUT_S, shield=True), suppress(ConnectionFailedError):
+                if farewells:
+                    await self._stream.send(farewells)
             with trio.move_on_after(CLOSE_TIMEOUT_S, shield=True):
                 await self._stream.close()
+
+    def _farewells(self) -> list[CloseRequest]:
+        """The client closes. Without these, the node would keep the sessions' locks in case they go on elsewhere."""
+        followers, self.followers = self.followers, {}
+        unsent = [each for each in (*self._controls, *self._posted) if isinstance(each, CloseRequest)]
+        return [*unsent, *map(CloseRequest, followers)]
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if a stated invariant does not hold."""
@@ -341,11 +355,14 @@ class Link:
                 if (follower := self.followers.get(reply.session_id)) is not None:
                     follower.receive(reply)
                     continue
-                if not isinstance(reply, StatementReply):
-                    continue
                 attempt = self._attempts.get(reply.session_id)
+                if not isinstance(reply, StatementReply):
+                    self._take_other(reply, attempt)
+                    continue
                 if reply.sequence == UNASKED:
-                    self._signal(reply, attempt)
+                    self._signal(reply.session_id, Signal.of(reply), attempt)
+                elif self.pong is not None and not reply.is_final:
+                    self.post(Credit(reply.session_id))
                 if attempt is None or not attempt.is_sent or attempt.request.sequence != reply.sequence:
                     continue  # late: its statement was abandoned
                 attempt.deliver(reply)
@@ -354,16 +371,25 @@ class Link:
                 elif self._is_exclusive:
                     await self._reader_has_room(attempt)
 
-    def _signal(self, reply: StatementReply, attempt: Attempt | None) -> None:
+    def _take_other(self, message: RelayReply, attempt: Attempt | None) -> None:
+        if isinstance(message, Told):
+            self._signal(message.session_id, message.signal, attempt)
+        elif isinstance(message, Gone):
+            why = "the node has ended the session"
+            self._signal(message.session_id, Signal.ending(lost(why)), None)
+            if attempt is not None and attempt.is_sent:
+                self._attempts.pop(message.session_id).fail(ConnectionFailedError(why))
+
+    def _signal(self, session_id: SessionId, signal: Signal, attempt: Attempt | None) -> None:
         """A session begins to listen during one of its statements, before the final reply."""
-        subscription = self.subscriptions.get(reply.session_id)
+        subscription = self.subscriptions.get(session_id)
         if subscription is None and attempt is not None:
             subscription = attempt.subscription
         if subscription is not None:
-            self.subscriptions[reply.session_id] = subscription
-            subscription.receive(Signal.of(reply))
+            self.subscriptions[session_id] = subscription
+            subscription.receive(signal)
             if not subscription.is_listening:
-                del self.subscriptions[reply.session_id]
+                del self.subscriptions[session_id]
 
     async def _reader_has_room(self, attempt: Attempt) -> None:
         while attempt.has_replies:
@@ -392,7 +418,7 @@ class Link:
         while True:
             await self._owed.wait()
             heard = self._frames_heard
-            await trio.sleep(self._options.probe_after)
+            await trio.sleep(min(self._options.probe_after, 2 * PING_S if self.followers else inf))
             if not (self._attempts or self.subscriptions or self.followers or self._options.watches_all_nodes):
                 self._owed = trio.Event()
             elif heard == self._frames_heard:

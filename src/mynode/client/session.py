@@ -1,7 +1,11 @@
 """A client's SQL session: it numbers its statements, tracks its transaction, and moves to another node if one fails.
 
-A single statement can be retried on any node. A transaction exists on one node only, reached over one link, and nothing
-of it is proposed to the cluster before COMMIT. Therefore:
+A single statement can be retried on any node. While the session has more to lose (a transaction, advisory locks,
+channels or temporary tables), a `client.lasting.LastingSession` carries its statements, and takes all of that to
+another node if need be.
+
+The rest of this module is about what happens if that fails, if the caller gives up, if the session is pinned to its
+node, or if that node is of the last release. Nothing of a transaction is proposed before COMMIT. Therefore:
 
 - Its statements use that link and are never sent twice. If the link breaks, or an answer does not come, the transaction
   is lost, that is, rolled back: no later statement names it, so no node continues it.
@@ -29,6 +33,7 @@ from typing import Final
 import trio
 
 from mynode.base.errors import (
+    ClientClosedError,
     ConnectionFailedError,
     MyNodeError,
     NoQuorumError,
@@ -38,18 +43,21 @@ from mynode.base.errors import (
 )
 from mynode.base.ids import SessionId
 from mynode.base.sql_errors import InFailedTransactionError, SerializationFailureError
+from mynode.client.carrier import LastingCarrier
 from mynode.client.execute_many import Repetition
+from mynode.client.journal import Journal
 from mynode.client.link import Link
 from mynode.client.nodes import Node, NodeSet
 from mynode.client.parameters import Call, checked
 from mynode.client.phases import ANSWERED, UNANSWERED, Fate, Phase
 from mynode.client.result import Result
+from mynode.client.retry import RetryState
 from mynode.client.rows import RowStream
-from mynode.client.statement import ANSWER_MARGIN_S, Limit, Origin, Placement, Statement
+from mynode.client.statement import ANSWER_MARGIN_S, Carrier, Limit, Origin, Placement, Statement
 from mynode.client.statement_kind import StatementKind, chains, kind_of, sets_modes
 from mynode.client.subscription import Subscription
-from mynode.session.api import Row, TransactionStatus
-from mynode.session.signals import Notification
+from mynode.session.api import Row, StatementReply, TransactionStatus
+from mynode.session.signals import Notification, lost
 
 _STATUS: Final = {
     Phase.IDLE: TransactionStatus.IDLE,
@@ -94,12 +102,14 @@ class Session:
         self._opening: tuple[Call, ...] = ()
         """The BEGIN of the last transaction, and the statements that have changed its modes."""
         self._node: Node | None = None
-        self._link: Link | None = None
+        self._link: Carrier | None = None
+        self._journal = Journal(b"", nodes.budget)
+        self._lasting: LastingCarrier | None = None
         self._subscription = Subscription()
         self._listening_link: Link | None = None
         self._first_state = self._state = nodes.options.first_state
         """A copy of the settings and prepared statements, encoded by the node."""
-        self._state_link: Link | None = None
+        self._state_link: Carrier | None = None
         """The link whose node has `_state`."""
         self._timeout_ms: int | None = None
         """The session's `statement_timeout`; None if it has set none, 0 for no limit."""
@@ -123,7 +133,7 @@ class Session:
     @property
     def address(self) -> str | None:
         """The node to which the newest statement was last sent; None if it was sent to none."""
-        node = (self._newest and self._newest.node) or self._node
+        node = (self._lasting and self._lasting.session.node) or (self._newest and self._newest.node) or self._node
         return None if node is None else node.transport.address
 
     @property
@@ -146,6 +156,7 @@ class Session:
 
     def close(self) -> None:
         """End the session, with its transaction, on every node that knows it. Does not wait."""
+        self._end_lasting()
         self._let_go(Phase.IDLE, None)
         self._state = self._first_state
         self._timeout_ms = self._timeout_outside_ms = None
@@ -201,10 +212,12 @@ class Session:
         if self._phase is Phase.LOST or self._phase is Phase.CHAINED:
             self._phase, fate = UNANSWERED[self._phase, kind_of(sql)]
             return self._ended_unanswered(sql, self._told(fate, _lost()))
-        statement = self._statement(limit, call)
+        if self._lasting is not None and self._lasting.session.is_closed and self._phase is Phase.IDLE:
+            self._end_lasting()
+        statement, carrier = self._statement(limit, call), self._lasting or self._link
         self._is_busy = True
         try:
-            return await (statement.result() if self._link is None else statement.result_from(self._link))
+            return await (statement.result() if carrier is None else statement.result_from(carrier))
         except (MyNodeError, trio.TooSlowError) as error:
             result = await self._result_after(error, statement, sql)
         finally:
@@ -293,11 +306,13 @@ class Session:
         reply = statement.reply
         if reply is None:
             phase, fate = UNANSWERED[self._phase, kind_of(call.sql)]
+            if fate is not Fate.AS_SENT:
+                self._end_lasting()
             self._let_go(phase, self._node or (None if fate is Fate.AS_SENT else statement.node))
         elif reply.transaction is not None:  # else the statement never reached the session
             was_idle, self._phase = self._phase is Phase.IDLE, ANSWERED[reply.transaction]
             self._state_link = statement.link
-            if statement.link is not self._listening_link:
+            if statement.link is not self._listening_link and isinstance(statement.link, Link):
                 self._follow_listening(statement.link)
             self._timeout_ms = reply.timeout_ms
             if reply.state is not None:
@@ -311,6 +326,36 @@ class Session:
                 self._node, self._link, self._transaction = None, None, 0
             elif reply.completion and reply.completion.tag in ("SET", "RESET") and sets_modes(call.sql):
                 self._opening = (*(each for each in self._opening if each != call), call)
+            if self._lasting is not None or reply.trail is not None:
+                self._follow_lasting(statement, reply)
+
+    def _follow_lasting(self, statement: Statement, reply: StatementReply) -> None:
+        """Be carried by a `LastingSession` exactly while there is something to lose."""
+        journal, link, node = self._journal, statement.link, statement.node
+        if self._lasting is not None:
+            lasting = self._lasting.session
+            if lasting.is_idle and not journal.holdings.is_bound and lasting.node is not None:
+                self._state_link, self._lasting = lasting.release(), None
+                self._sequence = max(self._sequence, lasting.sequence)
+                self._placement.arrive(self._nodes, lasting.node)
+        elif isinstance(link, Link) and node is not None and not self._placement.is_pinned:
+            journal.note(None, None, reply, None)
+            if journal.is_open or journal.holdings.is_bound:
+                link.subscriptions.pop(self.id, None)
+                journal.heard = self._subscription.heard
+                self._state_link = self._lasting = LastingCarrier(
+                    self._nodes, self.id, journal, self._subscription, self._random
+                )
+                self._lasting.session.stay(node, link, statement.sequence, self._transaction)
+
+    def _end_lasting(self) -> None:
+        """Close the session on whichever node it is."""
+        if self._lasting is not None:
+            lasting, self._lasting, self._state_link = self._lasting.session, None, None
+            self._sequence, self._journal = max(self._sequence, lasting.sequence), Journal(b"", self._nodes.budget)
+            if self._nodes.owner.is_here:
+                lasting.close()
+                self._subscription.lose(lost("the session was closed on its node"))
 
     def _ended_unanswered(self, sql: str, result: Result) -> Result:
         """The result of a COMMIT or ROLLBACK that its node did not answer. No node has the transaction of AND CHAIN."""
@@ -334,7 +379,9 @@ class Session:
         """Enter the state `phases` without an answer. Close the session on `node`, which may still have its
         transaction.
         """
-        if node is not None:
+        if self._lasting is not None and self._phase is not Phase.IDLE:
+            self._end_lasting()
+        elif node is not None:
             self._nodes.close_session(node.index, self.id)
         self._phase = phase
         self._node, self._link, self._transaction = None, None, 0
@@ -353,6 +400,8 @@ class Session:
         if statement.reply is not None and not is_unknown:
             raise error
         _, fate = UNANSWERED[self._phase, kind_of(sql)]
+        if self._lasting is not None:
+            return self._told_by_lasting(fate, error, is_sent=statement.is_sent)
         if fate is not Fate.TO_BE_ASKED or self._node is None:
             return self._told(fate, error)
         if not statement.is_sent:
@@ -360,6 +409,19 @@ class Session:
         if isinstance(error, MyNodeError):
             return await statement.settled(error, self._node)
         raise OutcomeUnknownError("no answer came in time: the transaction may have been committed") from None
+
+    def _told_by_lasting(self, fate: Fate, error: MyNodeError | trio.TooSlowError, *, is_sent: bool) -> Result:
+        """It has asked the other nodes already, and under other sequence numbers than the statement's own."""
+        if fate not in (Fate.TO_BE_ASKED, Fate.AS_SENT, Fate.NOT_EXECUTED):
+            return self._told(
+                fate, error if isinstance(error, trio.TooSlowError) else ConnectionFailedError(error.message)
+            )
+        if isinstance(error, (trio.TooSlowError, ClientClosedError)):
+            is_closed = self._nodes.is_closed
+            error = RetryState().at_end(is_waiting=is_sent, is_closed=is_closed)
+        if fate is Fate.TO_BE_ASKED and not isinstance(error, OutcomeUnknownError):
+            raise _lost() from error
+        return self._told(fate, error)
 
     def _told(self, fate: Fate, error: MyNodeError | trio.TooSlowError) -> Result:
         """Return or raise what the table says, for a statement that ended with `error`."""

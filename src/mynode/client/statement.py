@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, field, replace
 from math import inf
 from random import Random
-from typing import Final
+from typing import Final, Protocol
 
 import trio
 
@@ -60,6 +60,32 @@ class Placement:
     is_exclusive: bool = False
     used: set[int] = field(default_factory=set)
 
+    def arrive(self, nodes: NodeSet, node: Node) -> None:
+        """The node has answered the session, which prefers it from now on."""
+        node.trust()
+        if not self.is_exclusive:
+            self.used.add(node.index)
+        if self.node is None:
+            nodes.home = node.index
+        else:
+            self.node = node.index
+
+
+class Carrier(Protocol):
+    """Takes attempts to a node: a `Link`, or a `client.carrier.LastingCarrier`."""
+
+    def submit(self, request: StatementRequest, size: int, subscription: Subscription | None = None) -> Attempt:
+        """Send a statement of about `size` bytes."""
+
+    def took_reply(self) -> None:
+        """The statement has taken a reply."""
+
+    def cancel(self, attempt: Attempt) -> None:
+        """Ask the node to cancel the statement, which it still answers."""
+
+    def release(self, attempt: Attempt) -> None:
+        """Drop the attempt."""
+
 
 class Limit(Frozen):
     """How long a statement may take.
@@ -93,7 +119,7 @@ class Origin(Frozen):
     session_id: SessionId
     transaction: int = 0
     state: bytes = b""
-    state_link: Link | None = None
+    state_link: Carrier | None = None
     subscription: Subscription | None = None
     shorten: Callable[[list[Row]], list[Row]] | None = None
 
@@ -144,7 +170,7 @@ class Statement:
         self._is_question = self._has_committed = False
         self._changes: Sequence[Convert | None] = ()
         """The `result_change` of each column."""
-        self.link: Link | None = None
+        self.link: Carrier | None = None
         self.node: Node | None = None
         self.reply: StatementReply | None = None
 
@@ -162,7 +188,7 @@ class Statement:
         """The whole result, from any node; retries until the deadline."""
         return await self._until_answered(self._gather)
 
-    async def result_from(self, link: Link) -> Result:
+    async def result_from(self, link: Carrier) -> Result:
         """The whole result, over the link to the session's transaction; does not retry.
 
         Raises:
@@ -217,7 +243,7 @@ class Statement:
         """Drop the open attempt: tell its node to stop, and ignore later replies."""
         if self._attempt is not None and self.link is not None:
             self.link.release(self._attempt)
-            if self._placement.is_exclusive:
+            if self._placement.is_exclusive and isinstance(self.link, Link):
                 self.link.fail("the statement is over")
         self._attempt = None
 
@@ -233,7 +259,7 @@ class Statement:
                     self.release()
                     self._failed(error, node, attempt)
                 else:
-                    self._arrived_at(node)
+                    self._placement.arrive(self._nodes, node)
                     return answer
         except trio.TooSlowError:
             is_waiting = self.is_sent
@@ -277,7 +303,7 @@ class Statement:
         was_sent, is_reply = (False, False) if attempt is None else (attempt.is_sent, attempt.is_answered)
         self._retry.failed(error, was_sent=was_sent, is_reply=is_reply, node=node.index)
 
-    def _submit(self, link: Link) -> Attempt:
+    def _submit(self, link: Carrier) -> Attempt:
         self.link, self.reply = link, None
         self._attempts += 1
         request = self._request(link)
@@ -299,14 +325,7 @@ class Statement:
             return None if self._tried else nodes.configured[start]
         return nodes.choose(nodes.home if start is None else start, self._tried)
 
-    def _arrived_at(self, node: Node) -> None:
-        node.trust()
-        if self._placement.node is None:
-            self._nodes.home = node.index
-        else:
-            self._placement.node = node.index
-
-    def _request(self, link: Link) -> StatementRequest:
+    def _request(self, link: Carrier) -> StatementRequest:
         origin = self._origin
         left = min(self._deadline - trio.current_time(), _LONGEST_S)
         # An earlier attempt may have changed the session's state on its node, so further attempts send it again.

@@ -30,6 +30,7 @@ from mynode.proxy.server import PATIENCE_S, open_proxy
 from mynode.proxy.upstream import Route
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.channel import GrpcTransport
+from mynode.rpc.methods import RELAY
 
 log = structlog.get_logger(__name__)
 
@@ -106,7 +107,7 @@ async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] =
     """
 
     def transport(access: Access, address: str) -> GrpcTransport:
-        return GrpcTransport(Address.parse(address), access, is_for_proxy=True)
+        return GrpcTransport(Address.parse(address), access, RELAY)
 
     async def pass_to(client: ClientStream, start: StartUp, address: str, cluster: str) -> None:
         await pass_on(client, start, Address.parse(address), config.clusters[cluster].access.certificates)

@@ -13,7 +13,7 @@ from mynode.base.security.access import PLAIN, Access
 from mynode.base.sql_errors import SqlError
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
-from mynode.rpc.methods import RELAY, SESSION
+from mynode.rpc.methods import ROAM, SESSION, Method
 from mynode.rpc.operator import ask_status
 from mynode.rpc.protobuf import SESSION_BATCH, delimited, only_value
 from mynode.rpc.relay_codec import ClientCodec
@@ -25,8 +25,10 @@ from mynode.session.relay import Ping, RelayReply, RelayRequest
 class GrpcTransport:
     """Opens connections to the node at `address`; a `client.transport.Transport`. Use it inside `open_bridge`."""
 
-    def __init__(self, address: Address, access: Access = PLAIN, *, is_for_proxy: bool = False) -> None:
-        self._method = RELAY if is_for_proxy else SESSION
+    def __init__(
+        self, address: Address, access: Access = PLAIN, method: Method[SessionFrame, SessionFrame] = SESSION
+    ) -> None:
+        self._method = method
         self._address = address
         self._access = access
 
@@ -40,14 +42,22 @@ class GrpcTransport:
 
         Raises `ConnectionFailedError`, or `NotProvenError` if the user cannot log in.
         """
+        try:
+            return await self._open(self._method)
+        except NodeRefusedError as refused:
+            if self._method is not ROAM or refused.__cause__ is not None:
+                raise
+            return await self._open(SESSION)  # A node of the last release does not know the method.
+
+    async def _open(self, method: Method[SessionFrame, SessionFrame]) -> GrpcSessionStream:
         async with AsyncExitStack() as opening:
             try:
-                call = await opening.enter_async_context(open_call(self._address, self._method, access=self._access))
+                call = await opening.enter_async_context(open_call(self._address, method, access=self._access))
             except NodeRefusedError as refused:
                 if isinstance(refused.__cause__, NotProvenError):
                     raise refused.__cause__ from refused
                 raise
-            return GrpcSessionStream(call, opening.pop_all(), None if self._method is SESSION else ClientCodec())
+            return GrpcSessionStream(call, opening.pop_all(), None if method is SESSION else ClientCodec())
 
     async def status(self) -> NodeStatus:
         """Ask for the node's status over a new connection; raises `ConnectionFailedError`."""

@@ -91,6 +91,7 @@ def _let_in(runner: Runner, engine: SqlEngine, roaming: Roaming, view: ReadView)
         state = state.with_prepared(name, text)
     data.prepare(state)
     _take_over(data, ticket, ticket.committed)
+    data.told_state = data.state
     data.own_names = ticket.own_names
     if ticket.database:
         admit(data.backend, catalog, ticket.user, ticket.database, runner.now())

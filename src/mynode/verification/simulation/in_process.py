@@ -45,6 +45,7 @@ from mynode.base.process.memory import ProcessMemory
 from mynode.client.transport import Transport
 from mynode.node import Node, NodeFiles, Surroundings, Timing
 from mynode.postgres.server import PostgresServer
+from mynode.relation.roles import SUPERUSER
 from mynode.rpc.relay_codec import ClientCodec, NodeCodec
 from mynode.rpc.session_codec import pack_batch
 from mynode.session.api import KnownMembers, Row, SessionRequest, StatementReply, StatementRequest
@@ -421,6 +422,10 @@ class InProcessCluster:
     def transport(self, address: str) -> Transport:
         """The transport to the node at `address`."""
         return _ClientTransport(self, Address.parse(address).port)
+
+    def roaming_transports(self) -> Sequence[Transport]:
+        """Like `transports`, but the client's sessions outlive their nodes, as they do over gRPC."""
+        return [_RelayTransport(self, node_id, self._nursery, SUPERUSER) for node_id in self.disks]
 
     def relay_transports(self) -> Sequence[Transport]:
         """Like `transports`, for `open_proxy`."""

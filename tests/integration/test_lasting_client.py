@@ -1,0 +1,70 @@
+"""MyNode's own client gets the proxy's survival; `test_proxy` has the details."""
+
+from contextlib import asynccontextmanager
+from random import Random
+
+import pytest
+import trio
+
+from mynode.client.client import open_client
+from mynode.client.options import ClientOptions
+from mynode.verification.simulation.in_process import InProcessCluster
+from tests.support.proxied import Proxied
+from tests.support.waiting import User
+
+
+@asynccontextmanager
+async def roaming(nursery):
+    """The cluster, a user on a follower, and one on the leader."""
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    await cluster.start_all()
+    leader = await cluster.leader()
+    transports = cluster.roaming_transports()
+    async with open_client([*transports[leader:], *transports[:leader]], ClientOptions(), random=Random(1)) as client:
+        a, b = User(client.session(), leader % 3 + 1, nursery), User(client.session(node=2), leader, nursery)
+        await b("CREATE TABLE t (id serial PRIMARY KEY, n integer)", "INSERT INTO t (n) VALUES (0)")
+        yield Proxied(cluster, None, nursery), a, b
+        for node in cluster.disks:
+            cluster.network.resume(node)
+
+
+@pytest.mark.parametrize("fault", ["kill", "freeze", "cut off"])
+async def test_a_session_and_its_transaction_go_on(nursery, autojump_clock, fault):
+    async with roaming(nursery) as (it, a, b):
+        await a("SET my.value = 7", "PREPARE p AS SELECT 3", "LISTEN news", "CREATE TEMP TABLE own AS SELECT 5 AS n")
+        [id_] = await a("SELECT pg_advisory_lock(1)", "BEGIN", "INSERT INTO t (n) VALUES (1) RETURNING id")
+        await it.harm(fault, a.node)
+        await b("NOTIFY news, 'meanwhile'")
+        assert await a("UPDATE t SET n = 2", "COMMIT", "SELECT id, n FROM t ORDER BY id") == [(1, 2), (id_, 2)]
+        assert a.session.address != it.cluster.address(a.node)
+        assert [each.payload for each in await a.session.notifications()] == ["meanwhile"]
+        await trio.sleep(10)
+        assert await b("SELECT pg_try_advisory_lock(1)") == [False]
+        assert await a("EXECUTE p", "SELECT current_setting('my.value'), n FROM own") == [("7", 5)]
+        a.session.close()
+        assert await b.begins("SELECT pg_advisory_lock(1)").result() == [""]
+
+
+async def test_a_commit_in_flight_is_settled_and_the_next_statements_get_new_numbers(nursery, autojump_clock):
+    async with roaming(nursery) as (it, a, b):
+        await a("BEGIN", "SET my.value = 1", "UPDATE t SET n = n + 1")
+        it.cluster.muted.add(a.node)
+        running = await a.waits("COMMIT")
+        await it.harm("kill", a.node)
+        assert await running.result(3) == []
+        assert await a("UPDATE t SET n = n + 1 RETURNING n, current_setting('my.value')") == [(2, "1")]
+        assert await b("SELECT n FROM t") == [2]
+
+
+async def test_a_transaction_that_cannot_go_on_fails_as_before(nursery, autojump_clock):
+    async with roaming(nursery) as (it, a, b):
+        await a("BEGIN ISOLATION LEVEL READ COMMITTED", "INSERT INTO t (n) VALUES (1)", "SELECT sum(n) FROM t")
+        await b("UPDATE t SET n = 5")
+        heal = await it.harm("kill", a.node)
+        assert await a("COMMIT") == "40001"
+        await heal()
+        await a("BEGIN", "UPDATE t SET n = 6")
+        it.cluster.network.partition([1], [2], [3])
+        assert await a("COMMIT", within_s=5) == "40003"
+        it.cluster.network.heal()
+        assert await a("SELECT count(*) FROM t") == [1]
