@@ -299,3 +299,17 @@ async def test_sessions_spread_and_return_to_a_node_that_is_back(nursery, autoju
         await heal()
         assert sorted(it.proxy.upstreams[""].sessions_by_node().values()) == [2, 2, 3]
         assert (await it.at("nowhere")).closed == "22023"
+
+
+async def test_a_statement_that_uses_a_replication_slot_never_runs_twice(nursery, autojump_clock):
+    take = "SELECT count(*) > 0 FROM pg_logical_slot_get_changes('s', NULL, NULL)"
+    async with proxied(nursery, *TABLE, "SELECT pg_create_logical_replication_slot('s', 'test_decoding')") as it:
+        a = await it.at("followers")
+        assert await a("UPDATE t SET n = 1", "BEGIN", take) == ["t"]
+        heal = await it.harm("kill", a.place)
+        assert await a("COMMIT") == "40001"
+        await heal()
+        it.cluster.muted.add(place := a.place)
+        running = await a.waits(take)
+        await it.harm("kill", place)
+        assert (await running.result(3), a.closed) == ("40003", "40003")

@@ -36,6 +36,7 @@ from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.relation.counter_records import WriteState
 from mynode.session.api import ErrorInfo, StatementReply
+from mynode.session.arrival import announce_effect
 from mynode.session.batch_messages import Returned
 from mynode.session.effects import (
     Answer,
@@ -51,6 +52,7 @@ from mynode.session.effects import (
     SessionEffect,
 )
 from mynode.session.transaction_block import view_too_old
+from mynode.sql.functions.slots import Await
 from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.lock_messages import Busy, TurnedAway
 
@@ -209,6 +211,8 @@ class _Alone:
     async def _perform(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
         """Carry out an effect. The common effects avoid a cancel scope, which would double their cost."""
         opened, interruption, access = self._open, self._interruption, self._services.access
+        if type(effect) is Await and (roaming := opened.session.data.roaming) is not None:
+            await drive(announce_effect(opened.session.data, roaming), self._perform)
         opened.activity.effect = effect
         opened.send_releases()
         if opened.seat is not None and not isinstance(effect, Pause):

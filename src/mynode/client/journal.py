@@ -108,10 +108,12 @@ class Journal:
         self._numbers = self._numbers_at_opening = b""
         self._size_bytes = 0
 
-    def move(self, unanswered: int, floor: Version) -> Move:
+    def move(self, first_unanswered: int = 0, unanswered: int = 0, floor: Version = 0) -> Move:
         """What brings the session to a node."""
         numbers = self._numbers, self._numbers_at_opening
-        return Move(self.holdings.ticket or b"", self._opening, *numbers, unanswered, floor, self.heard)
+        return Move(
+            self.holdings.ticket or b"", self._opening, *numbers, first_unanswered, unanswered, floor, self.heard
+        )
 
     def follow(self, trail: Trail | None) -> None:
         """Take the session's state from any final reply, even from that to a replay."""

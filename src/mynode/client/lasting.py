@@ -377,7 +377,7 @@ class LastingSession:
         self.link = link
         link.follow(self.id, self)
         last = next((each for each in reversed(self._pending) if each.sent_as), None)
-        move = self.journal.move(*((last.sent_as, last.floor) if last else (0, 0)))
+        move = self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor) if last else self.journal.move()
         sql = last.request.sql if last and len(last.request.sql) < _SHORT_CHARS else "COMMIT"
         self._post(link, StatementRequest(self.id, 0, sql, (), MOVE_TIMEOUT_MS, False, 0, move=move), None)
         reply = await self._next_reply()

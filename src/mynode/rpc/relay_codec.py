@@ -8,8 +8,8 @@ The classes here are the layout of those messages that hold SQL values or types.
 | columns    | from a node: [[name, type name, type or nil], …] and their origins; to a node: [[name, type name, oid]] |
 
 A proxy writes values in PostgreSQL's formats, for which it needs more than MyNode's own clients get. So its relay has
-three more extension types: 100 for a `regclass` or a similar value, 101 for a row value, and 102 for a type. Only nodes
-send them. Decoding raises `ProtocolViolationError` for a malformed frame.
+more extension types, from 100 on (`_EXACT`): for types, and for values whose Python class says how they are shown. Only
+nodes send them. Decoding raises `ProtocolViolationError` for a malformed frame.
 """
 
 from __future__ import annotations
@@ -17,6 +17,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import fields
 from functools import lru_cache
+from operator import attrgetter
 from typing import Annotated, Any, Final, TypeAlias, assert_never
 
 import msgpack
@@ -66,13 +67,25 @@ from mynode.session.relay import (
 )
 from mynode.session.signals import Signal
 from mynode.sql.plan.result import TableColumns
+from mynode.values.arrays import Vector, ZeroBased
 from mynode.values.documents import Json, Jsonb
 from mynode.values.packing import JSON_CODE, JSONB_CODE, pack, pack_value, unpack_stored, unpack_value
+from mynode.values.padding import Padded, padded_to
 from mynode.values.records import Record
-from mynode.values.text import parse_text
+from mynode.values.text import Real, parse_text
 from mynode.values.types import JSON, JSONB, UNKNOWN, Category, Collating, Domain, ObjectId, SqlType, type_of_oid
 
-_OBJECT_ID, _RECORD, _TYPE = 100, 101, 102
+_TYPE: Final = 100
+_EXACT: Final[Sequence[tuple[type, Callable[[Any], object], Callable[[Any], object]]]] = (
+    (ObjectId, attrgetter("oid", "name"), lambda parts: ObjectId(*parts)),
+    (Record, attrgetter("names", "values"), lambda parts: Record(*parts)),
+    (Vector, list, Vector),
+    (ZeroBased, list, ZeroBased),
+    (Real, float, Real),
+    (Padded, lambda text: (text.width, str.__str__(text)), lambda parts: padded_to(*parts)),
+)
+"""For the codes after `_TYPE`: a class, what takes a value apart, and what puts it together."""
+_CODES: Final = {kind: (code, parts) for code, (kind, parts, _) in enumerate(_EXACT, _TYPE + 1)}
 _TYPE_FIELDS: Final = [each.name for each in fields(SqlType) if each.init]
 _PLAIN: Final = frozenset((type(None), bool, int, float, str))
 _PARAMETER_TYPES: Final = VALUE_TYPES | {Json, Jsonb}
@@ -162,11 +175,14 @@ _KNOWN: Final = msgspec.msgpack.Decoder(list[tuple[str, str, Natural]])
 
 
 def _exactly(value: object) -> object:
+    """With `strict_types`, msgpack calls this for tuples too, and for all subclasses of the types that it knows."""
+    if (found := _CODES.get(type(value))) is not None:
+        return msgpack.ExtType(found[0], _pack_exactly(found[1](value)))
     match value:
-        case ObjectId():
-            return msgpack.ExtType(_OBJECT_ID, _pack_exactly((value.oid, value.name)))
-        case Record():
-            return msgpack.ExtType(_RECORD, _pack_exactly((value.names, value.values)))
+        case tuple() | list():
+            return list(value)
+        case str():
+            return str.__str__(value)
         case SqlType() if value is UNKNOWN or type_of_oid(value.oid) is value:
             return msgpack.ExtType(_TYPE, _pack_exactly(value.oid))
         case SqlType():
@@ -177,14 +193,14 @@ def _exactly(value: object) -> object:
 
 
 def _pack_exactly(item: object) -> bytes:
-    packed: bytes = msgpack.packb(item, default=_exactly)
+    packed: bytes = msgpack.packb(item, default=_exactly, strict_types=True)
     return packed
 
 
 def _extension(code: int, data: bytes) -> object:
-    if code < _OBJECT_ID:
+    if code < _TYPE:
         return unpack_stored(code, data)
-    return _type(data) if code == _TYPE else (ObjectId if code == _OBJECT_ID else Record)(*_unpack(data))
+    return _type(data) if code == _TYPE else _EXACT[code - _TYPE - 1][2](_unpack(data))
 
 
 def _unpack(data: bytes) -> Any:
@@ -354,7 +370,10 @@ class NodeCodec:
     def __init__(self, *, is_for_proxy: bool, refuse: Callable[[StatementRequest, MyNodeError], None]) -> None:
         self._is_for_proxy, self._refuse = is_for_proxy, refuse
         self._columns = _ByIdentity(_pack_columns if is_for_proxy else _pack_names)
-        self._packer = msgpack.Packer(default=_exactly if is_for_proxy else pack_value)
+        self._packer = self._new_packer()
+
+    def _new_packer(self) -> msgpack.Packer:
+        return msgpack.Packer(default=_exactly if self._is_for_proxy else pack_value, strict_types=self._is_for_proxy)
 
     def decode(self, batch: bytes | memoryview) -> list[RelayRequest]:
         """The requests of one frame, in order."""
@@ -401,9 +420,9 @@ class NodeCodec:
         return items
 
     def _reply(self, reply: StatementReply) -> _Reply:
-        rows = self._packer.pack(reply.rows) if reply.rows else b""
+        rows = self._packer.pack(list(map(list, reply.rows))) if reply.rows else b""
         if len(rows) > MIB:  # Its buffer never shrinks.
-            self._packer = msgpack.Packer(default=_exactly if self._is_for_proxy else pack_value)
+            self._packer = self._new_packer()
         completion = reply.completion
         if completion is not None and completion.notices and not self._is_for_proxy:
             completion = replace(completion, notices=tuple(Notice(*each.packed()) for each in completion.notices))

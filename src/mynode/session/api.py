@@ -49,6 +49,7 @@ class Move(Frozen):
     Attributes:
         opening: if a transaction is open, and will be replayed.
         unanswered: the number of the last statement that was sent and not answered; 0 if there is none.
+        first_unanswered: that of the first such statement.
         floor: a version that existed before that statement was sent.
         heard: the client has all notifications up to this version.
     """
@@ -57,6 +58,7 @@ class Move(Frozen):
     opening: bytes | None = None
     numbers: bytes = b""
     numbers_at_opening: bytes = b""
+    first_unanswered: Natural = 0
     unanswered: Natural = 0
     floor: Natural = 0
     heard: Natural = 0

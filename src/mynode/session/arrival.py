@@ -9,17 +9,31 @@
    commit any more, even if that node was only paused. Sequence numbers thus serve as the epochs of fencing.
 4. Its listener gets the notifications after the last one that the client has.
 
+A statement that moves a replication slot has an effect without a commit, and must not run twice. So it first says that
+in the log (`announce_effect`). If it is then unanswered, the session ends.
+
 Any step may fail, and be repeated on another node with the same ticket.
 """
 
 from __future__ import annotations
 
 from dataclasses import replace
+from hashlib import blake2b
 from typing import Final
 
-from mynode.base.errors import MyNodeError, NodeBusyError, NotProvenError, OutcomeUnknownError, ProtocolViolationError
+from mynode.base.errors import (
+    MyNodeError,
+    NodeBusyError,
+    NotProvenError,
+    OperationRefusedError,
+    OutcomeUnknownError,
+    ProtocolViolationError,
+)
+from mynode.base.ids import SessionId
 from mynode.base.sql_errors import PartlyCommittedError
-from mynode.machine.outcomes import Committed, Conflicted, Refused, stored_outcome
+from mynode.machine.commands import TransactionCommand
+from mynode.machine.outcomes import Committed, Conflicted, Refused, outcome_key, stored_outcome
+from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.admission import admit
@@ -30,7 +44,15 @@ from mynode.session.roaming import NUMBERS, OPENING, Roaming
 from mynode.session.runner import Runner
 from mynode.session.settings import Settings
 from mynode.session.state import SessionState
-from mynode.session.steps import Steps, WriteResult, decode_result, encode_result, open_view, store_error
+from mynode.session.steps import (
+    Steps,
+    WriteResult,
+    decode_result,
+    encode_result,
+    open_view,
+    propose_command,
+    store_error,
+)
 from mynode.session.tickets import Opening, Ticket, Transactional
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import SqlEngine
@@ -39,8 +61,6 @@ from mynode.transactions.advisory import locks_lost
 from mynode.transactions.coordinator import Submission
 
 _ARRIVED: Final = WriteResult(Completion("MOVE", -1))
-_FENCE: Final = NodeBusyError("the session has moved to another node")
-_ENCODED_FENCE: Final = encode_result(_FENCE)
 
 
 def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: Move) -> Steps[None]:
@@ -61,6 +81,10 @@ def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: M
         roaming.keeps_locks = ticket.locks is not None
         has_all_locks = yield from data.advisory.adopt(ticket.node, ticket.locks, view)
     outcome = (yield from _settle(request, move, view)) if move.unanswered else None
+    if outcome is None and move.unanswered:
+        view = yield from open_view(OpenFreshView())
+        if stored_outcome(view, _id_for_effects(ticket.session), move.first_unanswered) is not None:
+            raise OperationRefusedError("its node was lost while it used a replication slot")
     if outcome is None and not has_all_locks:
         raise locks_lost()
     answer = _ARRIVED if outcome is None else _answer(outcome)
@@ -75,6 +99,28 @@ def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: M
         yield runner.error(request, answer, retryable=False)
     else:
         yield runner.done(request, answer, outcome.version if isinstance(outcome, Committed) else view.version)
+
+
+def announce_effect(data: SessionData, roaming: Roaming) -> Steps[None]:
+    """Call this before an effect that no rollback undoes and no tape records. Raises if the session is fenced."""
+    session, sequence = data.locks.session, data.locks.sequence
+    roaming.tape.is_incomplete = True
+    while roaming.announced != (session, sequence):
+        view = yield from open_view(OpenFreshView())
+        if stored_outcome(view, session, sequence) is not None:
+            raise _fence()
+        reads = ReadSet({outcome_key(session): None})
+        command = TransactionCommand(_id_for_effects(session), sequence, view.version, view.version, reads, (), b"")
+        if isinstance((yield from propose_command(command, is_clean_up=True)), Committed):
+            roaming.announced = session, sequence
+
+
+def _id_for_effects(session: SessionId) -> SessionId:
+    return blake2b(session, digest_size=16, person=b"effects").digest()
+
+
+def _fence() -> NodeBusyError:
+    return NodeBusyError("the session has moved to another node")
 
 
 def _let_in(runner: Runner, engine: SqlEngine, roaming: Roaming, view: ReadView) -> None:
@@ -115,10 +161,10 @@ def _settle(request: StatementRequest, move: Move, view: ReadView) -> Steps[Comm
     submission, attempt = Submission(request.session_id, move.unanswered, move.floor), 1
     while True:
         outcome = stored_outcome(view, submission.session, submission.sequence, floor=submission.floor) or (
-            yield from store_error(submission, _FENCE, view, is_clean_up=True)
+            yield from store_error(submission, _fence(), view, is_clean_up=True)
         )
         if not isinstance(outcome, Conflicted):
-            return None if isinstance(outcome, Committed) and outcome.result == _ENCODED_FENCE else outcome
+            return None if isinstance(outcome, Committed) and outcome.result == encode_result(_fence()) else outcome
         attempt += 1  # This node is so far behind that its view cannot be validated.
         yield Backoff(attempt)
         view = yield from open_view(OpenFreshView())

@@ -16,6 +16,7 @@ from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.tape import Tape
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import SearchPath
@@ -73,6 +74,7 @@ class SessionFacts(Protocol):
     locks: HeldLocks
     needs_defaults: bool
     state: SessionState
+    tape: Tape | None
 
     @property
     def database(self) -> str:
@@ -383,7 +385,11 @@ class Backend:
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Like `Backends.signal`, for a session of any node."""
         backends = self._backends
-        return backends.signal(pid, terminates) or backends.host.signal_elsewhere(pid, terminates)
+
+        def send() -> bool:
+            return backends.signal(pid, terminates) or backends.host.signal_elsewhere(pid, terminates)
+
+        return send() if (tape := self._data.tape) is None else tape.effect(f"signal {pid}", send)
 
     def locks(self, question: ListLocks | ListWaits) -> LockList | None:
         """The locks of the cluster."""

@@ -21,7 +21,7 @@ from typing import Final, Protocol, override
 
 from mynode.base.errors import NotProvenError
 from mynode.base.frozen import replace
-from mynode.base.ids import NodeId, Version
+from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.tape import Tape
 from mynode.mvcc.history import historic_view, is_complete
 from mynode.mvcc.locks import ACCESS_SHARE
@@ -97,6 +97,7 @@ class Roaming:
         schemas: see `Ticket`.
         has_arrived: whether it may run statements. One that has come with a ticket must first be let in.
         has_settled: whether the next final reply is the outcome of the statement that the last node left unanswered.
+        announced: the last statement that has called `arrival.announce_effect`.
         keeps_locks: whether locks may be held in its name although it does not know of any.
     """
 
@@ -106,6 +107,7 @@ class Roaming:
         self.random = TapedRandom(self.tape, seal, random)
         self.schemas = ticket.schemas
         self.has_arrived = not ticket.credential and not ticket.node
+        self.announced: tuple[SessionId, int] | None = None
         self.has_settled = self.keeps_locks = False
         self._replayed_version: Version = 0
         self._state: object = None
@@ -164,7 +166,7 @@ class Roaming:
         if block is not None:
             trail = self._of_transaction(data, block, request, completion)
         self._block = block
-        if tape.recorded or tape.given is not None:
+        if tape.recorded or tape.given is not None or tape.is_incomplete:
             tape.clear()
             self._replayed_version = 0
         if (data.last_numbers or self._numbers) and (numbers := list(data.last_numbers.items())) != self._numbers:

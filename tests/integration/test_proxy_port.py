@@ -1,0 +1,130 @@
+"""The proxy on a real port, with TLS on both sides and PostgreSQL's drivers. `test_proxy` has the faults."""
+
+import asyncio
+import struct
+from contextlib import AsyncExitStack
+from threading import Timer
+
+import asyncpg
+import psycopg
+import pytest
+import trio
+
+from mynode.base.errors import ConfigError
+from mynode.base.security.certificates import Certificates
+from mynode.cluster.admin.certificates import create_ca, create_node
+from mynode.embedded import open_embedded
+from mynode.postgres.replies import message
+from mynode.proxy.process import ProxyConfig, run_proxy
+from mynode.testing.cluster import free_addresses
+from tests.support.grpc import serving
+from tests.support.ports import ScriptedNode
+from tests.support.postgres_clients import in_thread
+
+
+def config(listen="127.0.0.1:5432", nodes=("127.0.0.1:1",), clusters=(), ca=None, cert=None, key=None):
+    return ProxyConfig.of(listen, nodes, clusters, "any", 5, ca, cert, key, insecure=False)
+
+
+async def test_drivers_work_through_it(tmp_path):
+    create_ca(tmp_path)
+    create_node(tmp_path, 1, ["127.0.0.1"], 30)
+    files = ca, cert, key = tmp_path / "ca.crt", tmp_path / "node-1.crt", tmp_path / "node-1.key"
+    async with AsyncExitStack() as stack:
+        nodes = []
+        for name in ("first", "second"):
+            sessions = (await stack.enter_async_context(open_embedded(tmp_path / name))).sessions
+            server = serving(ScriptedNode(), sessions=sessions, certificates=Certificates(*files), allows_plain=False)
+            nodes.append(await stack.enter_async_context(server))
+        nursery = await stack.enter_async_context(trio.open_nursery())
+        address = await nursery.start(
+            run_proxy, config(str(*free_addresses(1)), [str(nodes[0])], [f"shop={nodes[1]}"], ca, cert, key)
+        )
+
+        def url(at=address, database="mynode", password="secret"):
+            return f"postgresql://ada:{password}@{at}/{database}?sslmode=verify-full&sslrootcert={ca}"
+
+        await in_thread(lambda: log_in_and_choose_a_cluster(url, nodes))
+        await in_thread(lambda: use_psycopg(url()))
+        await in_thread(lambda: asyncio.run(use_asyncpg(url())))
+        curl = ["curl", "-s", "--cacert", str(ca), f"https://{address}/health/ready", f"https://{address}/metrics"]
+        shown = (await trio.run_process(curl, capture_stdout=True)).stdout.decode()
+        assert shown.startswith("ready\n")
+        assert 'mynode_proxy_ready{cluster="shop"} 1.0' in shown
+        async with await trio.open_tcp_stream(*(address.host, address.port)) as plain:
+            await plain.send_all(message(b" ", struct.pack("!HH", 3, 0) + b"user\0ada\0\0")[1:])
+            assert b"only encrypted connections" in await plain.receive_some()
+        nursery.cancel_scope.cancel()
+
+
+def log_in_and_choose_a_cluster(url, nodes):
+    for replication in ("off", "database"):  # On the node's machine, any password would do.
+        with pytest.raises(psycopg.OperationalError, match="password authentication failed"):
+            psycopg.connect(url(), replication=replication)
+    for node in nodes:
+        with psycopg.connect(url(node), autocommit=True) as local:
+            local.execute("CREATE USER ada SUPERUSER PASSWORD 'secret'")
+    with psycopg.connect(url(nodes[1]), autocommit=True) as local:
+        local.execute("CREATE DATABASE shop")
+    with psycopg.connect(url(database="shop")) as connection:
+        assert connection.execute("SELECT current_database(), current_user").fetchone() == ("shop", "ada")
+        assert connection.info.parameter_status("is_superuser") == "on"
+    with psycopg.connect(url(), replication="database", autocommit=True) as connection:
+        assert connection.pgconn.exec_(b"IDENTIFY_SYSTEM").get_value(0, 3) == b"mynode"
+
+
+def use_psycopg(url):
+    with psycopg.connect(url, autocommit=True) as connection:
+        connection.execute("CREATE TYPE mood AS ENUM ('sad', 'glad'); CREATE TYPE pair AS (n int, m mood)")
+        connection.execute("CREATE TABLE t (n int PRIMARY KEY, m mood DEFAULT 'sad', documents jsonb[])")
+        with connection.cursor().copy("COPY t (n) FROM STDIN") as copy:
+            copy.write("".join(f"{n}\n" for n in range(3_000)))
+        with connection.cursor().copy("COPY t (n) TO STDOUT") as copy:
+            assert len(list(copy)) == 3_000
+        with connection.transaction(), connection.cursor("c") as cursor:
+            assert cursor.execute("SELECT n FROM t ORDER BY n").fetchmany(2) == [(0,), (1,)]
+            assert connection.execute("SELECT name FROM pg_cursors").fetchall() == [("c",)]
+        with connection.pipeline(), pytest.raises(psycopg.errors.UniqueViolation), connection.transaction():
+            connection.cursor().executemany("INSERT INTO t VALUES (%s)", [(-1,), (5,), (-2,)])
+        connection.execute("SELECT %s::int + 1", (1,), prepare=True)
+        connection.execute("PREPARE own AS SELECT 7")
+        assert connection.execute("SELECT count(*) FROM pg_prepared_statements WHERE name = 'own'").fetchone() == (1,)
+        assert connection.execute("EXECUTE own").fetchone() == (7,)
+        connection.execute("DEALLOCATE ALL; SET TIME ZONE 'Asia/Tokyo'")
+        assert connection.execute("SELECT name FROM pg_prepared_statements").fetchall() == []
+        assert connection.pgconn.exec_(b"SELECT to_timestamp(0)").get_value(0, 0) == b"1970-01-01 09:00:00+09"
+        shown = connection.pgconn.exec_(b"SELECT indkey, ROW(0.1::real, 'a'::char(2)) FROM pg_index LIMIT 1")
+        assert (shown.get_value(0, 0), shown.get_value(0, 1)) == (b"1", b'(0.1,"a ")')
+        (cancel := Timer(0.3, connection.cancel_safe)).start()
+        with pytest.raises(psycopg.errors.QueryCanceled):
+            connection.execute("SELECT pg_sleep(20)")
+        cancel.join()
+
+
+async def use_asyncpg(url):
+    connection = await asyncpg.connect(url)
+    try:
+        row = await connection.fetchrow(
+            "SELECT (n, m)::pair, ROW(n, 'a'::text), 't'::regclass = $1::oid FROM t LIMIT 1", 1
+        )
+        assert (tuple(row[0]), row[1], row[2]) == ((0, "sad"), (0, "a"), False)
+        update = "UPDATE t SET m = $1, documents = $2 WHERE n = 0 RETURNING m, documents"
+        assert tuple(await connection.fetchrow(update, "glad", ['{"a":1}'])) == ("glad", ['{"a": 1}'])
+        async with connection.transaction():
+            assert len([each async for each in connection.cursor("SELECT n FROM t", prefetch=1_000)]) == 3_000
+    finally:
+        await connection.close()
+
+
+@pytest.mark.parametrize(
+    ("options", "words"),
+    [
+        ({"nodes": ()}, "at least one node"),
+        ({"listen": "192.0.2.1:5432"}, "no certificate to encrypt"),
+        ({"clusters": ["shop"]}, "invalid or repeated"),
+        ({"nodes": ["127.0.0.1:1?user=ada"]}, "no user of its own"),
+    ],
+)
+def test_a_wrong_command_line_is_refused(options, words):
+    with pytest.raises(ConfigError, match=words):
+        config(**options)
