@@ -24,12 +24,14 @@ from mynode.values.text import parse_text
 from mynode.values.types import BPCHAR, REGISTERED, ObjectId, Row, SqlType, Value, uncollated
 
 
-def by_number(_: SqlType, oid: int) -> ObjectId:
+def _by_number(_: SqlType, oid: int) -> ObjectId:
     """The `OBJECT_NAMER` for work that shows no names, such as building an index."""
     return ObjectId(oid, str(oid))
 
 
-OBJECT_NAMER: Final[ContextVar[Callable[[SqlType, int], ObjectId]]] = ContextVar("names stored oids", default=by_number)
+OBJECT_NAMER: Final[ContextVar[Callable[[SqlType, int], ObjectId]]] = ContextVar(
+    "names stored oids", default=_by_number
+)
 
 
 def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Callable[[Row], Row] | None:

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import nullcontext
+from contextlib import closing, nullcontext
 from dataclasses import replace
 from functools import cache, lru_cache, partial
 from types import SimpleNamespace
@@ -20,7 +20,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.acl import allows
 from mynode.relation.catalog import Catalog, read_catalog
 from mynode.relation.catalog_codec import encode_view
-from mynode.relation.composites import OBJECT_NAMER, by_number
+from mynode.relation.composites import OBJECT_NAMER
 from mynode.relation.keys import routine_record_key, row_prefix, table_record_key
 from mynode.relation.names import RelationKey, schema_of
 from mynode.relation.roles import EVERYBODY, INSERT, USAGE
@@ -55,7 +55,7 @@ from mynode.sql.parsed import ParsedStatement
 from mynode.sql.plan.effects import plan_is_volatile
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.knowledge import Knowledge
-from mynode.sql.plan.result import ColumnInfo, Notice, TableColumns
+from mynode.sql.plan.result import ColumnInfo, Completion, Notice, TableColumns
 from mynode.sql.planning.cursors import cursor_parts
 from mynode.sql.schema.statements import Planner
 from mynode.sql.syntax import ast
@@ -332,16 +332,18 @@ def _with_object_names(execute: Execute) -> Execute:
     def run(context: ExecutionContext) -> Execution:
         names = SimpleNamespace(facts=context.unrecorded_facts)
         name = lru_cache(ROWS_PER_BATCH)(partial(named_object, names))
-
-        def use_names() -> None:
-            use_types(context.unrecorded_catalog())
-            OBJECT_NAMER.set(name)
-
-        use_names()
-        try:
-            return (yield from map_batches(execute(context), before=use_names))
-        finally:
-            OBJECT_NAMER.set(by_number)
+        with OBJECT_NAMER.set(name):
+            execution = execute(context)
+        with closing(execution):
+            while True:
+                use_types(context.unrecorded_catalog())
+                try:
+                    with OBJECT_NAMER.set(name):
+                        batch = next(execution)
+                except StopIteration as ended:
+                    completion: Completion = ended.value
+                    return completion
+                yield batch
 
     return run
 

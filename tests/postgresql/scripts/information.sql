@@ -138,3 +138,5 @@ select first_of(array[1, 2]) + 1;
 --> [2]
 select regexp_replace(pg_get_ruledef(oid) || pg_get_ruledef(oid, true), '\s+', ' ', 'g') from pg_rewrite where ev_class = 'w'::regclass;
 --> [CREATE RULE "_RETURN" AS ON SELECT TO public.w DO INSTEAD SELECT id FROM v;CREATE RULE "_RETURN" AS ON SELECT TO w DO INSTEAD SELECT id FROM v;]
+select pg_wal_lsn_diff(pg_lsn('0/10'), pg_lsn(1)), date('2027-01-02');
+--> [15|2027-01-02]

@@ -724,7 +724,7 @@ class Binder:
                 return self._type_of(self.bind(node.arguments[0]))
             case "pg_collation_for" if len(node.arguments) == 1:
                 return collations.name_for(self.bind(node.arguments[0]), node.position)
-        if len(node.arguments) == 1 and node.name in _CASTS and not takes_one(node.name):
+        if _is_cast(node):
             target = ast.TypeName(node.name, (), node.position, is_built_in=True)
             return self._cast(ast.Cast(node.arguments[0], target, node.position))
         call = self.plain_call(node, in_from=False)  # An unknown name is the error to report, whatever its clauses.
@@ -925,6 +925,13 @@ def _chosen(name: str, operands: Sequence[Expression]) -> Call:
 def check_condition(scope: Scope, node: ast.Expression, ids: ColumnIds) -> Expression:
     """The condition of a CHECK constraint. Raises `SqlError`."""
     return Binder(scope, ParameterTypes({}), ids, "check constraints").condition(node, "CHECK")
+
+
+def _is_cast(node: ast.FunctionCall) -> bool:
+    """Whether a call such as `date(x)` is a cast. That of a literal is, even if a function has the name too."""
+    if len(node.arguments) != 1 or node.name not in _CASTS:
+        return False
+    return isinstance(node.arguments[0], ast.StringLiteral) or not takes_one(node.name)
 
 
 def _may_be_routine(node: ast.FunctionCall) -> bool:

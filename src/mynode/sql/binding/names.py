@@ -268,6 +268,8 @@ class TableNames:
             return table
         if self.view(name) is not None:
             raise WrongObjectTypeError(f'"{name.name}" is not a table', position=name.position)
+        if name.schema is None and (INTERNAL, name.name) in listed_tables():
+            _refuse_virtual(replace(name, schema=INTERNAL))
         raise UndefinedTableError(
             f'relation "{name}" does not exist', position=name.position, hint=self._similar(name.name)
         )

@@ -24,6 +24,7 @@ def session():
         "DROP USER MAPPING IF EXISTS FOR ada SERVER s",
         "CREATE TRUSTED LANGUAGE plperl",
         "COMMIT PREPARED 'a'",
+        "EXPLAIN (GENERIC_PLAN) SELECT $1",
         "ALTER TABLE ALL IN TABLESPACE a SET TABLESPACE b",
         "CREATE TABLE typed OF pair",
     ],
@@ -46,6 +47,16 @@ def test_a_missing_feature_has_a_hint(session, sql):
 )
 def test_a_mistake_is_no_missing_feature(session, sql, sqlstate):
     assert session.answer(sql).error.sqlstate == sqlstate
+
+
+def test_a_system_table_cannot_be_changed(session):
+    assert session.answer("UPDATE pg_class SET relname = 'a'").error.sqlstate == "0A000"
+
+
+def test_a_dump_can_name_its_own_first_superuser_as_a_grantor(session):
+    for sql in ("CREATE ROLE postgres SUPERUSER", "CREATE ROLE ada", "GRANT pg_monitor TO ada GRANTED BY postgres"):
+        assert session.answer(sql).error is None
+    assert list(session.answer("SELECT grantor FROM pg_auth_members WHERE member = 'ada'::regrole").rows) == [(10,)]
 
 
 def test_a_user_can_supply_what_is_missing(session):

@@ -54,8 +54,10 @@ def parse_explain_options(cursor: Cursor) -> ast.ExplainOptions:
         if not cursor.accept(","):
             break
     cursor.expect(")")
-    if given.get("generic_plan") and options.analyze:
-        raise InvalidParameterValueError("EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together")
+    if given.get("generic_plan"):
+        if options.analyze:
+            raise InvalidParameterValueError("EXPLAIN options ANALYZE and GENERIC_PLAN cannot be used together")
+        raise cursor.unsupported("GENERIC_PLAN is", "Use PREPARE, and EXPLAIN EXECUTE with values.")
     for name in _NEEDS_ANALYZE:
         if given.get(name) and not options.analyze:
             raise InvalidParameterValueError(f"EXPLAIN option {name.upper()} requires ANALYZE", position=start)
