@@ -200,12 +200,7 @@ def plan_statement(
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
         if any(map(mentions_ctid, (text, *(view.query for view in tables.used_views.values())))):
             execute = _with_versions(execute)
-        if any(
-            has_object_ids(column.type)
-            for table in tables.used.values()
-            for column in table.columns
-            if column.is_converted
-        ):
+        if _may_read_object_ids(tables):
             execute = _with_object_names(execute)
         wholes = [deep(column.whole_type) for column in _plan_columns(node)]
         if (for_clients := _for_columns(wholes, _as_sent)) is not None:
@@ -324,6 +319,18 @@ def _with_versions(execute: Execute) -> Execute:
         return execute(context)
 
     return run
+
+
+def _may_read_object_ids(tables: TableNames) -> bool:
+    """The actions of foreign keys reach tables that the statement does not name."""
+    catalog, used = tables.catalog, tables.used.values()
+    if any(any(_has_object_ids(table)) for table in used):
+        return True
+    return any(table.referenced_by for table in used) and bool(catalog.having(catalog.tables, _has_object_ids, True))
+
+
+def _has_object_ids(table: Table) -> list[bool]:
+    return [any(column.is_converted and has_object_ids(column.type) for column in table.columns)]
 
 
 def _with_object_names(execute: Execute) -> Execute:

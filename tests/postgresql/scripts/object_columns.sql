@@ -35,6 +35,16 @@ create table child(c regclass references r on delete cascade);
 insert into child values ('s.u'), ('renamed');
 insert into child values ('r');
 --> ERROR 23503
+create function tell() returns trigger language plpgsql as $$begin insert into log values (old.c); return old; end$$;
+create table log(name text);
+create table top(id int primary key);
+create table below(id int references top on delete cascade, c regclass);
+create trigger told after delete on below for each row execute function tell();
+insert into top values (1);
+insert into below values (1, 'top');
+delete from top;
+select * from log;
+--> [top]
 delete from r where c = 's.u'::regclass;
 select * from child;
 --> [renamed]

@@ -44,6 +44,8 @@ class Memberships:
             )
         if named is None:
             return SUPERUSER_ID if me.is_superuser else usable[0]
+        if me.is_superuser and named.is_superuser and named.id not in admins and not revokes:
+            return SUPERUSER_ID  # A dump names the first superuser of its server, which is another one here.
         if not (me.is_superuser or named.id in own) or not (revokes or named.id in (SUPERUSER_ID, *admins)):
             raise InsufficientPrivilegeError(
                 f'permission denied to grant privileges as role "{named.name}"',
