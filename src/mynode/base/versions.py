@@ -14,6 +14,8 @@
 |        |         | the record of the continuous backup (`backup.continuous.standing`)                           |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
+|        |         | NOT NULL with names, NOT ENFORCED, temporal keys, virtual columns, identities of partitions  |
+|        |         | options and grantors of memberships; MAINTAIN; `old`, `new` and newer MERGE in definitions   |
 |        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |
 |        |         | TABLESAMPLE in definitions; the request `FindOpenIndexes`                    |
 
