@@ -89,12 +89,14 @@ from mynode.relation.roles import (
 from mynode.relation.routines import Routine, decode_routine, encode_routine
 from mynode.relation.schema import FIRST_OID as FIRST_OID
 from mynode.relation.schema import FIRST_SCHEMA, NO_ID, Database, Index, Schema, Sequence, Table, View
-from mynode.values.types import DEFAULT_COLLATION, is_comparable
+from mynode.values.types import DEFAULT_COLLATION, has_object_ids, is_comparable
 
 CatalogVersion: TypeAlias = int
 """Identifies a state of the catalog: >= 0 if it is committed, < 0 if it includes a transaction's own changes."""
 
-Feature: TypeAlias = Literal["triggers", "partitions", "relatives", "policies", "row security", "routines in indexes"]
+Feature: TypeAlias = Literal[
+    "triggers", "partitions", "relatives", "policies", "row security", "routines in indexes", "object ids"
+]
 """What only some tables have. `relatives` are a parent or partitions."""
 
 _FIRST_ROLE_ID: Final = 16_384
@@ -346,6 +348,7 @@ def _features(table: Table) -> Iterable[Feature]:
         "partitions": table.partitioning,
         "relatives": table.partitioning or table.partition,
         "policies": table.policies,
+        "object ids": any(column.is_converted and has_object_ids(column.type) for column in table.columns),
         "row security": table.has_row_security,
         "routines in indexes": any(index.routine_copies for index in table.indexes),
     }

@@ -63,7 +63,7 @@ from mynode.sql.syntax.ast.explain import ExplainFormat
 from mynode.sql.syntax.parser import first_words
 from mynode.sql.variants.dispatch import Variants
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
-from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_object_ids, has_rows, is_composite, uncollated
+from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.materialized import api as materialized
@@ -200,8 +200,6 @@ def plan_statement(
             execute = _converted(execute, collations.plain_rows([column.type for column in _plan_columns(node)]))
         if any(map(mentions_ctid, (text, *(view.query for view in tables.used_views.values())))):
             execute = _with_versions(execute)
-        if _may_read_object_ids(tables):
-            execute = _with_object_names(execute)
         wholes = [deep(column.whole_type) for column in _plan_columns(node)]
         if (for_clients := _for_columns(wholes, _as_sent)) is not None:
             execute = _converted(execute, for_clients)
@@ -215,6 +213,8 @@ def plan_statement(
         uses_routines = builder.uses_routines or bool(calls)
         with_routines = routines.with_routines(node, parsed.ast, tables, calls) if uses_routines else None
         execute = execute if with_routines is None else with_routines(execute)
+        if _may_read_object_ids(tables):
+            execute = _with_object_names(execute)
     except RecursionError:
         raise StatementTooComplexError("the statement is nested too deeply") from None
     except UndefinedColumnError as error:
@@ -323,14 +323,8 @@ def _with_versions(execute: Execute) -> Execute:
 
 def _may_read_object_ids(tables: TableNames) -> bool:
     """The actions of foreign keys reach tables that the statement does not name."""
-    catalog, used = tables.catalog, tables.used.values()
-    if any(any(_has_object_ids(table)) for table in used):
-        return True
-    return any(table.referenced_by for table in used) and bool(catalog.having(catalog.tables, _has_object_ids, True))
-
-
-def _has_object_ids(table: Table) -> list[bool]:
-    return [any(column.is_converted and has_object_ids(column.type) for column in table.columns)]
+    having = {table.key for table in tables.catalog.tables_with("object ids")}
+    return bool(having) and any(table.key in having or table.referenced_by for table in tables.used.values())
 
 
 def _with_object_names(execute: Execute) -> Execute:
