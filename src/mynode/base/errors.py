@@ -135,11 +135,8 @@ class DiskError(MyNodeError):
     deterministic = False
 
 
-class StoreError(MyNodeError):
-    """The store of the continuous backup has failed, or has refused a request."""
-
-    sqlstate = "58000"
-    deterministic = False
+class StoreError(DiskError):
+    """The store of the continuous backup has failed, or has refused a request. The node goes on."""
 
 
 class DiskFullError(DiskError):
@@ -378,8 +375,12 @@ class QueryMemoryError(MyNodeError):
     deterministic = False
 
 
-class TemporaryFileLimitError(MyNodeError):
-    """A statement needs a larger temporary file than the setting `temp_file_limit` allows."""
+class ConfigurationLimitError(MyNodeError):
+    """More of something is needed than the node or the cluster allows."""
 
     sqlstate = "53400"
     deterministic = False
+
+
+class TemporaryFileLimitError(ConfigurationLimitError):
+    """A statement needs a larger temporary file than the setting `temp_file_limit` allows."""

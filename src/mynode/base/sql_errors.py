@@ -106,12 +106,6 @@ class ObjectInUseError(SqlError):
     sqlstate = "55006"
 
 
-class ConfigurationLimitError(SqlError):
-    """The cluster has as many of these objects as it can have."""
-
-    sqlstate = "53400"
-
-
 class SequenceLimitError(SqlError):
     """The sequence has no more numbers."""
 

@@ -22,6 +22,7 @@ WORDS = {"position": 3, "hint": "a hint", "detail": "a detail"}
 DAMAGE = {"file": "tree.pages", "offset": 5, "hint": "a hint"}
 EXTRA: dict[str, dict[str, object]] = {
     "CorruptionError": DAMAGE,
+    "MissingFileError": DAMAGE,
     "OtherVersionError": DAMAGE,
     "RemoteError": {"sqlstate": "99999", **WORDS},
 }

@@ -22,13 +22,12 @@ from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.shared.space import DiskSpace
 from mynode.base.disk.temporary import TemporaryFiles
-from mynode.base.errors import NodeBusyError, OutcomeUnknownError
+from mynode.base.errors import ConfigurationLimitError, NodeBusyError, OutcomeUnknownError
 from mynode.base.frozen import replace
 from mynode.base.ids import Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_SLOTS, MIN_SLOT_BYTES, SPILLED_WRITES_BYTES
 from mynode.base.sql_errors import (
-    ConfigurationLimitError,
     DuplicateObjectError,
     InvalidNameError,
     ObjectInUseError,
