@@ -68,3 +68,14 @@ async def test_a_transaction_that_cannot_go_on_fails_as_before(nursery, autojump
         assert await a("COMMIT", within_s=5) == "40003"
         it.cluster.network.heal()
         assert await a("SELECT count(*) FROM t") == [1]
+
+
+async def test_an_abandoned_statement_does_not_run_again(nursery, autojump_clock):
+    async with roaming(nursery) as (it, a, b):
+        await a("LISTEN news")
+        it.cluster.muted.add(a.node)
+        assert await a("UPDATE t SET n = n + 1", within_s=0.3) == "40003"
+        running = await a.waits("UPDATE t SET n = n + 10 RETURNING n")
+        await it.harm("kill", a.node)
+        assert await running.result(3) == [11]
+        assert await b("SELECT n FROM t") == [11]

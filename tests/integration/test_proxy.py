@@ -313,3 +313,17 @@ async def test_a_statement_that_uses_a_replication_slot_never_runs_twice(nursery
         running = await a.waits(take)
         await it.harm("kill", place)
         assert (await running.result(3), a.closed) == ("40003", "40003")
+
+
+@pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
+async def test_a_transaction_that_reads_first_is_replayed_twice_and_commits(nursery, autojump_clock, level):
+    async with proxied(nursery, *TABLE, "CREATE TABLE other (n integer)") as it:
+        a, b = await it.at("followers"), await it.connect()
+        await a("PREPARE add AS INSERT INTO t (n) VALUES ($1) RETURNING id, gen_random_uuid()")
+        assert await a(f"BEGIN ISOLATION LEVEL {level}", "SELECT n FROM t") == ["0"]
+        await a("EXECUTE add(1)", "CREATE TABLE new (id serial)", "SELECT 'new'::regclass::oid")
+        for _ in range(2):
+            await b("INSERT INTO other VALUES (nextval('t_id_seq'))")
+            await (await it.harm("kill", a.place))()
+        assert await a("UPDATE t SET n = n + 1", "COMMIT", "SELECT id, n FROM t") == [("1", "1"), ("2", "2")]
+        assert it.proxy.counters.replayed == 2

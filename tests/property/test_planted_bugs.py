@@ -403,7 +403,7 @@ BUGS = {
             "the last node is not fenced",
             mynode.session.arrival,
             "_settle",
-            "yield from store_error(submission, _FENCE, view, is_clean_up=True)",
+            "yield from store_error(submission, _fence(), view, is_clean_up=True)",
             "None",
             SESSIONS,
         ),

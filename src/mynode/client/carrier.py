@@ -52,7 +52,7 @@ class LastingCarrier:
         """See `Carrier`."""
         self._attempt = None
         if not attempt.is_answered:
-            self.cancel(attempt)
+            self.session.abandon(attempt.request.sequence)
 
     def deliver(self, reply: StatementReply) -> None:
         """See `Owner`."""

@@ -14,6 +14,7 @@ from typing import Final, Protocol
 from mynode.base.frozen import Frozen, replace
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import ALL_JOURNALS_BYTES, JOURNAL_BYTES
+from mynode.client.statement_kind import StatementKind, chains, kind_of
 from mynode.session.api import Move, Replay, Row, StatementReply, StatementRequest, Trail, TransactionStatus
 from mynode.session.relay import NamesUpdate
 from mynode.values.packing import pack
@@ -108,11 +109,20 @@ class Journal:
         self._numbers = self._numbers_at_opening = b""
         self._size_bytes = 0
 
-    def move(self, first_unanswered: int = 0, unanswered: int = 0, floor: Version = 0) -> Move:
-        """What brings the session to a node."""
+    def move(self, first_unanswered: int = 0, unanswered: int = 0, floor: Version = 0, sql: str = "") -> Move:
+        """What brings the session to a node. `sql` is the text of the last unanswered statement."""
+        is_commit = self.is_open and kind_of(sql) is StatementKind.COMMIT
         numbers = self._numbers, self._numbers_at_opening
         return Move(
-            self.holdings.ticket or b"", self._opening, *numbers, first_unanswered, unanswered, floor, self.heard
+            self.holdings.ticket or b"",
+            self._opening,
+            *numbers,
+            first_unanswered,
+            unanswered,
+            floor,
+            self.heard,
+            is_commit or not self.is_open,
+            is_commit and chains(sql),
         )
 
     def follow(self, trail: Trail | None) -> None:

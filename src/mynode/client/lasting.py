@@ -63,7 +63,6 @@ from mynode.session.signals import Signal
 LOCKS_PATIENCE_S: Final = 4.5
 """Less than the five seconds for which the leader keeps the locks of a silent node, and a node those of an orphan."""
 MOVE_TIMEOUT_MS: Final = 2_000
-_SHORT_CHARS: Final = 1_000
 _OF_NODE: Final = frozenset(kind.sqlstate for kind in (ShuttingDownError, NoQuorumError, OutcomeUnknownError))
 _RUN_AGAIN: Final = "Run it again."
 
@@ -168,6 +167,13 @@ class LastingSession:
                 each.is_cancelled = True
                 if self.link is not None and (self._has_arrived if self._moving else each.sent_as):
                     self.link.post(CancelRequest(self.id, self.sequence if self._moving else each.sent_as))
+
+    def abandon(self, sequence: int) -> None:
+        """Cancel this statement, and never run it again. Its user ignores the reply, and may submit the next."""
+        self.cancel(sequence)
+        for each in self._pending:
+            if each.request.sequence == sequence:
+                each.failure = QueryCanceledError("the statement was abandoned")
 
     def took_part(self) -> None:
         """The user has room for another part of a result."""
@@ -377,9 +383,12 @@ class LastingSession:
         self.link = link
         link.follow(self.id, self)
         last = next((each for each in reversed(self._pending) if each.sent_as), None)
-        move = self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor) if last else self.journal.move()
-        sql = last.request.sql if last and len(last.request.sql) < _SHORT_CHARS else "COMMIT"
-        self._post(link, StatementRequest(self.id, 0, sql, (), MOVE_TIMEOUT_MS, False, 0, move=move), None)
+        move = (
+            self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor, last.request.sql)
+            if last
+            else self.journal.move()
+        )
+        self._post(link, StatementRequest(self.id, 0, "", (), MOVE_TIMEOUT_MS, False, 0, move=move), None)
         reply = await self._next_reply()
         if reply.error is None or (reply.trail is not None and reply.trail.has_settled):
             return reply
@@ -404,6 +413,8 @@ class LastingSession:
         self._has_arrived, self._transaction = True, arrival.sequence
         if arrival.trail is not None and arrival.trail.has_settled and self._pending:
             self._counters.settled += 1
+            while len(self._pending) > 1 and self._pending[1].sent_as:  # Their user has abandoned them.
+                self._pending.popleft()
             self._pending[0].told = None
             self._finish(arrival)
         else:

@@ -52,6 +52,7 @@ class Move(Frozen):
         first_unanswered: that of the first such statement.
         floor: a version that existed before that statement was sent.
         heard: the client has all notifications up to this version.
+        may_commit, chains: whether that statement can commit anything, and whether it says AND CHAIN.
     """
 
     ticket: bytes
@@ -62,6 +63,8 @@ class Move(Frozen):
     unanswered: Natural = 0
     floor: Natural = 0
     heard: Natural = 0
+    may_commit: bool = True
+    chains: bool = False
 
 
 class Replay(IntEnum):

@@ -56,7 +56,6 @@ from mynode.session.steps import (
 from mynode.session.tickets import Opening, Ticket, Transactional
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import SqlEngine
-from mynode.sql.syntax import ast
 from mynode.transactions.advisory import locks_lost
 from mynode.transactions.coordinator import Submission
 
@@ -64,7 +63,7 @@ _ARRIVED: Final = WriteResult(Completion("MOVE", -1))
 
 
 def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: Move) -> Steps[None]:
-    """Let the session in. The text of the request is that of the last unanswered statement, if it may be a COMMIT."""
+    """Let the session in, and reply with the outcome of its unanswered statement if that has one."""
     data, roaming = runner.data, runner.data.roaming
     if roaming is None or roaming.has_arrived:
         raise ProtocolViolationError("only a new session can come with a ticket")
@@ -92,7 +91,9 @@ def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: M
     if numbers and (outcome is None or opening is not None):  # An outcome does not say which numbers it took.
         data.last_numbers = dict(roaming.seal.unsealed(NUMBERS, ticket.session, numbers, list[tuple[int, int]]))
     if outcome is not None:
-        yield from _after_outcome(runner, engine, roaming, request, opening, has_failed=isinstance(answer, MyNodeError))
+        yield from _after_outcome(
+            runner, roaming, request, opening if move.chains else None, has_failed=isinstance(answer, MyNodeError)
+        )
     data.backend.listen_from(move.heard, ticket.committed.channels | ticket.pending.channels)
     roaming.has_arrived, roaming.has_settled, roaming.keeps_locks = True, outcome is not None, False
     if isinstance(answer, MyNodeError):
@@ -164,6 +165,8 @@ def _settle(request: StatementRequest, move: Move, view: ReadView) -> Steps[Comm
             yield from store_error(submission, _fence(), view, is_clean_up=True)
         )
         if not isinstance(outcome, Conflicted):
+            if not move.may_commit:  # The table may have forgotten the session, but there was nothing to forget.
+                return None
             return None if isinstance(outcome, Committed) and outcome.result == encode_result(_fence()) else outcome
         attempt += 1  # This node is so far behind that its view cannot be validated.
         yield Backoff(attempt)
@@ -179,14 +182,13 @@ def _answer(outcome: Committed | Refused) -> WriteResult | MyNodeError:
 
 def _after_outcome(
     runner: Runner,
-    engine: SqlEngine,
     roaming: Roaming,
     request: StatementRequest,
     opening: Opening | None,
     *,
     has_failed: bool,
 ) -> Steps[None]:
-    """Do to the session what the statement has done on its node."""
+    """Do to the session what the statement has done on its node. `opening` is for AND CHAIN."""
     data, ticket = runner.data, roaming.ticket
     data.end_block()
     if has_failed:
@@ -197,5 +199,5 @@ def _after_outcome(
         view, name = (yield from open_view(OpenFreshView())), roaming.next_schema()
         if any(schema == name for _, schema in temporary_schemas(view)):
             data.begin_temporary(roaming.random)
-    if opening is not None and isinstance(control := engine.parse(request.sql).control, ast.Commit) and control.chains:
+    if opening is not None:
         _open(data, request, replace(opening, now=runner.now()))

@@ -27,7 +27,7 @@ from mynode.mvcc.history import historic_view, is_complete
 from mynode.mvcc.locks import ACCESS_SHARE
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import TEMPORARY
-from mynode.session.api import Completion, Replay, StatementRequest, Trail
+from mynode.session.api import Completion, Replay, Trail
 from mynode.session.backends import Backend, SessionFacts
 from mynode.session.cursors import Cursors
 from mynode.session.settings import Settings
@@ -128,13 +128,13 @@ class Roaming:
         unique = self.seal.digest(b"S", self.ticket.session, b"%d" % self.schemas)
         return f"{ROAMING_SCHEMAS}{self.ticket.pid:08x}{unique[:4].hex()}"
 
-    def begin(self, request: StatementRequest) -> None:
+    def begin(self, sql: str, sealed: bytes | None) -> None:
         """A statement begins. Raises `NotProvenError` before the arrival, and for the draws of another statement."""
         if not self.has_arrived:
             raise NotProvenError("the session has not been let in")
-        if (sealed := request.draws) is None:
+        if sealed is None:
             return
-        draws = self.seal.unsealed(self._purpose(request), self.ticket.session, sealed, Draws) if sealed else None
+        draws = self.seal.unsealed(self._purpose(sql), self.ticket.session, sealed, Draws) if sealed else None
         self.tape.given = {} if draws is None else dict(draws.recorded)
         self._replayed_version = 0 if draws is None else draws.version
 
@@ -143,28 +143,29 @@ class Roaming:
         version = self._replayed_version
         return historic_view(fresh, version) if 0 < version < fresh.version and is_complete(fresh, version) else fresh
 
-    def _purpose(self, request: StatementRequest) -> bytes:
-        return self.seal.digest(b"D", request.sql.encode(errors="replace"))
+    def _purpose(self, sql: str) -> bytes:
+        """Draws count only for the text that the client has sent, which for an EXECUTE is not the one that runs."""
+        return self.seal.digest(b"D", sql.encode(errors="replace"))
 
-    def _draws(self, request: StatementRequest, version: Version) -> bytes:
+    def _draws(self, sql: str, version: Version) -> bytes:
         if not (version or self.tape.recorded):
             return b""
         draws = Draws(version, list(self.tape.recorded.items()))
-        return self.seal.sealed(self._purpose(request), self.ticket.session, draws)
+        return self.seal.sealed(self._purpose(sql), self.ticket.session, draws)
 
     # --- replies ------------------------------------------------------------------------------------------------------
 
-    def trail_of_part(self, data: Facts, request: StatementRequest, version: Version) -> Trail:
+    def trail_of_part(self, data: Facts, version: Version) -> Trail:
         """For the first part of a long result, from which a replay can continue it."""
         self.random.randbytes(0)  # Later rows may need the seed.
         is_free = data.block is None or not self._locks_anything(data, data.block)
-        return Trail(draws=self._draws(request, version if is_free else 0))
+        return Trail(draws=self._draws(data.backend.sql, version if is_free else 0))
 
-    def trail(self, data: Facts, request: StatementRequest, completion: Completion | None) -> Trail | None:
+    def trail(self, data: Facts, completion: Completion | None) -> Trail | None:
         """For the final reply; None if the client has nothing to learn."""
         block, tape, trail = data.block, self.tape, None
         if block is not None:
-            trail = self._of_transaction(data, block, request, completion)
+            trail = self._of_transaction(data, block, completion)
         self._block = block
         if tape.recorded or tape.given is not None or tape.is_incomplete:
             tape.clear()
@@ -177,9 +178,7 @@ class Roaming:
             return trail
         return self._with_ticket(data, trail) if self.has_arrived else None
 
-    def _of_transaction(
-        self, data: Facts, block: TransactionBlock, request: StatementRequest, completion: Completion | None
-    ) -> Trail | None:
+    def _of_transaction(self, data: Facts, block: TransactionBlock, completion: Completion | None) -> Trail | None:
         is_new, opening = block is not self._block, None
         if is_new:
             self._modes, self._has_locked, self._has_snapshot = None, False, False
@@ -197,7 +196,7 @@ class Roaming:
         self._has_snapshot = block.has_snapshot
         if self.tape.is_incomplete:
             return Trail(replay=Replay.IMPOSSIBLE)
-        draws = self._draws(request, version)
+        draws = self._draws(data.backend.sql, version)
         return Trail(opening=opening, draws=draws) if opening or draws else None
 
     def _locks_anything(self, data: Facts, block: TransactionBlock) -> bool:

@@ -528,7 +528,7 @@ class Runner:
 
         def emit_part() -> Emit:
             nonlocal roaming
-            trail, roaming = roaming and roaming.trail_of_part(self.data, request, version), None
+            trail, roaming = roaming and roaming.trail_of_part(self.data, version), None
             return Emit(part(columns, held, trail=trail))
 
         while True:
@@ -782,7 +782,7 @@ class Runner:
             None,
             settings.effective.reported if settings.changed else None,
             self.committed == request.sequence,
-            None if data.roaming is None else data.roaming.trail(data, request, completion),
+            None if data.roaming is None else data.roaming.trail(data, completion),
         )
 
 
