@@ -30,7 +30,7 @@ SET_UP = (
     "CREATE PUBLICATION p FOR ALL TABLES",
     "SELECT pg_create_logical_replication_slot('s', 'pgoutput')",
 )
-SCRIPT = "\\set id random(1, 10000)\nUPDATE account SET balance = balance + 1 WHERE id = :id"
+SCRIPT = "\\set id random(1, 10000)\nUPDATE account SET balance = balance + 1 WHERE id = :id;\n"
 START = "START_REPLICATION SLOT s LOGICAL 0/0 (proto_version '1', publication_names 'p')"
 
 
