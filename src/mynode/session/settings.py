@@ -404,11 +404,11 @@ def described(name: str, text: str, settings: Settings) -> Row:
     )
     is_integer = setting.default.removeprefix("-").isdecimal()
     kind = "bool" if setting.default in ("on", "off") else "integer" if is_integer else "string"
-    kind = "real" if kind == "string" and name.endswith("_factor") else kind
+    kind = "real" if kind == "string" and name.endswith(("_factor", "_target")) else kind
     more: Row = (None, None, None, None)
-    if isinstance(read, Integer):
-        values = [str(read.number(name, value)) for value in values]
-        kind, more = "integer", (read.unit or None, str(read.least), str(read.most), None)
+    if isinstance(size := _SIZES_OF_POSTGRESQL[name][1] if name in _SIZES_OF_POSTGRESQL else read, Integer):
+        values = [str(size.number(name, value)) for value in values]
+        kind, more = "integer", (size.unit or None, str(size.least), str(size.most), None)
     elif isinstance(read, OneOf):
         kind, more = "enum", (None, None, None, read.words)
     elif read in (read_real, read_fraction, read_cost_limit):
@@ -503,10 +503,21 @@ _OF_POSTGRESQL: Final = {
     "autovacuum_vacuum_insert_threshold": "1000",
     "autovacuum_vacuum_scale_factor": "0.2",
     "autovacuum_vacuum_threshold": "50",
+    "checkpoint_completion_target": "0.9",
+    "full_page_writes": "on",
     "max_function_args": "100",
     "max_locks_per_transaction": "64",
 }
 """Tools show these as the defaults of a table's storage parameters, or compute limits from them."""
+_SIZES_OF_POSTGRESQL: Final = {
+    "checkpoint_timeout": ("5min", Integer("s")),
+    "max_wal_size": ("1GB", Integer("MB")),
+    "min_wal_size": ("80MB", Integer("MB")),
+    "shared_buffers": ("128MB", Integer("8kB")),
+    "wal_buffers": ("4MB", Integer("8kB")),
+}
+"""Monitors fail if these are missing."""
+_ONLY_SHOWN: Final = "PostgreSQL's default; has no effect."
 _VACUUM_AGES: Final = {
     "freeze_min": 50_000_000,
     "freeze_table": 150_000_000,
@@ -703,7 +714,8 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     ),
     ISOLATION: Setting(SERIALIZABLE, "The isolation level of this transaction.", OneOf(LEVELS)),
     READ_ONLY: Setting("off", "Whether this transaction is READ ONLY.", read_boolean),
-    **{name: Setting(value, "PostgreSQL's default; has no effect.") for name, value in _OF_POSTGRESQL.items()},
+    **{name: Setting(value, _ONLY_SHOWN) for name, value in _OF_POSTGRESQL.items()},
+    **{name: Setting(value, _ONLY_SHOWN) for name, (value, _) in _SIZES_OF_POSTGRESQL.items()},
     **{name: Setting(value, "Cannot be changed.") for name, value in _FACTS.items()},
     **{
         name: Setting(value, "Other values are not supported.", only(value, *synonyms, read=read))
