@@ -67,6 +67,12 @@ def test_large_transactions_are_whole_under_faults(seed):
     simulate(seed, 6 if IS_SOAK else 1, lambda _: None, focus=Focus(("large transactions",)))
 
 
+@pytest.mark.parametrize("seed", range(100) if IS_SOAK else [2])
+def test_behind_a_proxy_nobody_notices_the_loss_of_a_node(seed):
+    workloads = ("sessions", "counter", "notifications", "advisory locks") if IS_SOAK else ("sessions",)
+    simulate(seed, 6 if IS_SOAK else 1, lambda _: None, focus=Focus(workloads, is_mild=True))
+
+
 def test_retries_stay_exact_while_outcomes_and_history_expire(monkeypatch):
     statuses, view = [], Machine.view
 
