@@ -12,6 +12,7 @@ import shutil
 import sys
 from pathlib import Path
 
+import psycopg
 from playwright.sync_api import Locator, Page, expect, sync_playwright
 
 CHROMIUM = shutil.which("chromium")
@@ -187,9 +188,15 @@ def run_statements(page: Page) -> None:
 def kill_the_leader(page: Page) -> None:
     leader = page.locator(".node.leader")
     killed = leader.get_attribute("data-key")
-    leader.press("Enter")
-    page.get_by_role("button", name="Kill", exact=True).click()
-    expect(page.locator(f'.node.leader:not([data-key="{killed}"])')).to_be_visible()
+    url = page.locator("#proxy", has_text="psql").inner_text().split()[-1]
+    with psycopg.connect(url, options="-c mynode.route=leader", autocommit=True) as connection:
+        connection.execute("SELECT 1")
+        expect(page.locator("#ring")).to_contain_text("1 session")
+        leader.press("Enter")
+        page.get_by_role("button", name="Kill", exact=True).click()
+        expect(page.locator(f'.node.leader:not([data-key="{killed}"])')).to_be_visible()
+        connection.execute("SELECT 1")
+        expect(page.locator("#journal")).to_contain_text("The proxy has moved")
     expect(page.get_by_role("status")).to_contain_text("2 of 3 nodes are up")
     expect(page.locator("#journal")).to_contain_text(f"Node {killed} does not answer")
     page.get_by_role("button", name="Heal everything").click()

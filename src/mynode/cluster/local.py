@@ -61,11 +61,13 @@ def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path
         write_node_configs(plan, {"log_format": "console", "max_memory": f"{MEMORY_PERCENT // len(members)}%", **trust})
         terminal.say(f"starting {_size(plan)} with data in {directory}")
         console = _if_free("console", base_port - 1, terminal)
-        beside: list[Callable[[Faults], Awaitable[None]]] = [partial(_announce_leader, plan, terminal, console)]
+        listening = trio.Event()
+        announce = partial(_announce_leader, plan, terminal, console, listening)
+        beside: list[Callable[[Faults], Awaitable[None]]] = [announce]
         if console is not None:
             beside.append(partial(serve_console, plan, console))
         if plan.proxy is not None:
-            beside.append(partial(_serve_proxy, plan, plan.proxy))
+            beside.append(partial(_serve_proxy, plan, plan.proxy, listening))
         launcher = Launcher(plan, terminal, *beside)
         launcher.fork_nodes()
         trio.run(launcher.run)
@@ -80,16 +82,20 @@ def _if_free(what: str, port: int, terminal: Terminal) -> Address | None:
     return address
 
 
-async def _serve_proxy(plan: ClusterPlan, address: Address, _: Faults) -> None:
+async def _serve_proxy(plan: ClusterPlan, address: Address, listening: trio.Event, _: Faults) -> None:
     """In the launcher's process, which has most of its code already."""
     configure_logging("warning", "console")
     ca = {name: value for name, value in os.environ.items() if name == "MYNODE_CA"}
-    async with open_bridge():
-        await run_proxy(ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)}))
+    config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)})
+    async with open_bridge(), trio.open_nursery() as nursery:
+        await nursery.start(run_proxy, config)
+        listening.set()
 
 
-async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Address | None, _: Faults) -> None:
-    """Wait for a leader, then print how to connect."""
+async def _announce_leader(
+    plan: ClusterPlan, terminal: Terminal, console: Address | None, listening: trio.Event, _: Faults
+) -> None:
+    """Wait for a leader, and until the proxy is `listening`. Then print how to connect."""
     leader, voters = None, tuple(plan.voters.values())
     with trio.move_on_after(_PATIENCE_S):
         leader = await survey.wait_for_leader(voters)
@@ -98,6 +104,9 @@ async def _announce_leader(plan: ClusterPlan, terminal: Terminal, console: Addre
         leader = await survey.wait_for_leader(voters)
     if plan.replicas:
         await _add_replicas(plan, terminal)
+    if plan.proxy is not None:
+        with trio.move_on_after(_PATIENCE_S):
+            await listening.wait()
     terminal.say(_welcome(plan, leader, console))
 
 
