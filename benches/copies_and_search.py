@@ -63,7 +63,7 @@ def copies(target: Target, pid: int) -> Figures:
 
 def searches(target: Target, pid: int, options: argparse.Namespace) -> Figures:
     rows, dimensions = options.rows, options.dimensions
-    runs = max(10, 1_000_000 // rows)
+    runs = min(max(10, 1_000_000 // rows), 50)
 
     def text() -> str:
         return str(_RANDOM.standard_normal(dimensions).round(4).tolist())
