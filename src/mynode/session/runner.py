@@ -380,13 +380,15 @@ class Runner:
             runner._plans = Plans(runner._engine, {})
         return runner
 
-    def _with_past(self, parsed: ParsedStatement, transaction: Transaction) -> ParsedStatement:
+    def _with_past(
+        self, parsed: ParsedStatement, transaction: Transaction, clock: Callable[[], datetime]
+    ) -> ParsedStatement:
         """The statement with the past that it reads, if it is an `ast.FromPast`."""
         if type(parsed.ast) is not ast.FromPast:
             return parsed
         parsed, newest = self._engine.parse_exactly(parsed), self.data.backend.newest_view() or transaction.view
         tree = parsed.ast if isinstance(parsed.ast, ast.FromPast) else unreachable("literals do not change the kind")
-        past = old_views.view_as_of(newest, tree.as_of, self.now())
+        past = old_views.view_as_of(newest, tree.as_of, clock())
         engine = self.for_past(past, newest)._engine
         return past_rows.with_past(parsed, tree, engine, self.transaction(past, record_reads=False))
 
@@ -411,7 +413,7 @@ class Runner:
         types: tuple[SqlType, ...] = ()
         if parsed.control is None:
             source = yield from self.source()
-            types, columns = self._engine.describe(self._with_past(parsed, source), source, declared)
+            types, columns = self._engine.describe(self._with_past(parsed, source, self.now), source, declared)
         elif isinstance(parsed.control, ast.Show):
             columns = shown_columns(parsed.control)
         elif isinstance(parsed.control, ast.ExplainTrace):
@@ -647,7 +649,7 @@ class Runner:
         plans, meaning, types = self._plans, self.data.meaning(), request.parameter_types
         if type(parsed.ast) is ast.FromPast:
             return self._engine.prepare(
-                self._with_past(parsed, transaction), transaction, request.parameters, types
+                self._with_past(parsed, transaction, self.clock), transaction, request.parameters, types
             ), None
         found = plans.find(parsed.text, request.parameters, types, meaning)
         if found is not None and plans.holds(found[0], transaction):

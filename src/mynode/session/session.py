@@ -367,6 +367,8 @@ class Session:
         match tree := parsed.ast:
             case _ if portal is not None and _is_for_portal(parsed, portal, block):
                 return CursorControl(runner, self._engine).portal(request, parsed, portal)
+            case ast.RenameDatabase() if block is not None:  # So two databases can swap their names at once.
+                return self._explicit.run(request, parsed, block)
             case _ if (control := parsed.control) is not None:
                 return self._control(request, parsed, control)
             case ast.Maintain(is_full=True):

@@ -17,7 +17,7 @@ from mynode.relation.catalog import Catalog, put_role, roles
 from mynode.relation.counter_records import Numbering, SequenceState, counter_key
 from mynode.relation.database_copy import copy_database
 from mynode.relation.database_names import is_alias
-from mynode.relation.databases import create_database, find_database, is_empty
+from mynode.relation.databases import create_database, find_database, is_empty, outlasts
 from mynode.relation.definitions import Record
 from mynode.relation.names import is_temporary
 from mynode.relation.roles import OWNERSHIP, Role
@@ -53,9 +53,8 @@ class Template(Frozen):
         if role.is_superuser:
             return template
         if template.catalog is not None and template.is_past:
-            is_there = any(each.id == number for each in today.databases.values())
             _check_owns_all(role, today, template.catalog)
-            if is_there:
+            if outlasts(context.transaction.view, number, view.version):
                 _check_owns_all(role, today, Catalog.load(context.transaction.view, number))
         elif not (template.database.is_template or has_privilege(today, role, template.database, OWNERSHIP)):
             raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')

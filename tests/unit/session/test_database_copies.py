@@ -180,6 +180,10 @@ def test_only_the_owner_of_everything_copies_the_past(cluster):
     assert state(bob, "CREATE DATABASE today TEMPLATE shop") is None
     assert state(bob, f"CREATE DATABASE one TEMPLATE shop {then}") == "42501"
     assert state(ada, f"CREATE DATABASE one TEMPLATE shop {then}") is None
+    cluster.run("ALTER DATABASE one RENAME TO gone")
+    before_drop = cluster.now
+    cluster.run("DROP DATABASE gone", "CREATE DATABASE takes_its_id")
+    assert state(ada, f"CREATE DATABASE back TEMPLATE gone {before_drop}") is None
     admin.execute("ALTER TABLE t OWNER TO bob")
     assert state(ada, f"CREATE DATABASE two TEMPLATE shop {then}") == "42501"
     then = cluster.now
@@ -206,6 +210,21 @@ def test_a_renamed_database_keeps_its_objects_and_options(cluster):
     assert state(base, "ALTER DATABASE postgres RENAME TO base") == "42P04"
     cluster.run("CREATE USER ada", "ALTER DATABASE postgres OWNER TO ada")
     assert state(cluster.session("mynode", user="ada"), "ALTER DATABASE postgres RENAME TO own") == "42501"
+
+
+@pytest.mark.parametrize("level", ["SERIALIZABLE", "READ COMMITTED"])
+def test_two_databases_swap_their_names_in_one_transaction(cluster, level):
+    cluster.run("CREATE DATABASE live", "CREATE DATABASE fixed")
+    cluster.session("fixed", "CREATE TABLE t ()", "RESET database")
+    renames = (("live", "spare"), ("fixed", "live"), ("spare", "fixed"))
+    for end, tables in (("ROLLBACK", []), ("COMMIT", ["t"])):
+        cluster.run(
+            f"BEGIN ISOLATION LEVEL {level}", *(f"ALTER DATABASE {old} RENAME TO {new}" for old, new in renames)
+        )
+        assert not cluster.catalog("live").tables
+        cluster.run(end)
+        assert list(cluster.catalog("live").tables) == tables
+    assert "spare" not in database_ids(cluster.view)
 
 
 # --- rows of the past -------------------------------------------------------------------------------------------------
