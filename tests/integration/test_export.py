@@ -363,6 +363,23 @@ INSERT INTO t (p) VALUES ('(1,"x y")');
     assert "found 22x y9000" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))
 
 
+async def test_rows_from_before_a_not_null_are_loaded_into_partitions(tmp_path):
+    script, exported = tmp_path / "script.sql", tmp_path / "exported.sql"
+    script.write_text(
+        """CREATE TABLE t (id integer GENERATED ALWAYS AS IDENTITY, n integer) PARTITION BY LIST (id);
+CREATE TABLE rest PARTITION OF t DEFAULT;
+INSERT INTO t DEFAULT VALUES;
+ALTER TABLE t ADD NOT NULL n NOT VALID;
+""",
+        "utf-8",
+    )
+    await succeed("sql", "--embedded", str(tmp_path / "one"), "-f", str(script))
+    await succeed("export", "--embedded", str(tmp_path / "one"), "-o", str(exported))
+    check = "INSERT INTO public.rest (n) VALUES (5); SELECT 'found ' || sum(id) || count(n) AS r FROM public.t;"
+    script.write_text(exported.read_text("utf-8") + check, "utf-8")
+    assert "found 31" in await succeed("sql", "--embedded", str(tmp_path / "two"), "-f", str(script))
+
+
 async def test_large_objects_keep_their_owners_and_privileges_where_the_roles_exist(tmp_path):
     script, exported = tmp_path / "script.sql", tmp_path / "exported.sql"
     script.write_text(

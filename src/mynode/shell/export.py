@@ -71,7 +71,9 @@ _COLLATE: Final = """(SELECT format(' COLLATE %s.%I', collnamespace::regnamespac
 """The clause for a collation and a type, or NULL if the type has this collation anyway."""
 _COLUMN_TYPE: Final = f"concat(format_type(atttypid, atttypmod), {_COLLATE.format('attcollation', 'atttypid')})"
 _COLUMNS: Final = f"""SELECT attrelid::text, quote_ident(attname), {_COLUMN_TYPE},
-    CASE WHEN attnotnull THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
+    CASE WHEN attnotnull AND (attrelid, attnum) NOT IN (
+        SELECT conrelid, conkey[1] FROM pg_constraint WHERE contype = 'n' AND NOT convalidated
+    ) THEN ' NOT NULL' ELSE '' END, attidentity, attgenerated,
     coalesce(pg_get_expr(adbin, adrelid), '')
     FROM pg_attribute LEFT JOIN pg_attrdef ON adrelid = attrelid AND adnum = attnum
     WHERE attnum > 0 AND NOT attisdropped ORDER BY attrelid, attnum"""

@@ -103,7 +103,7 @@ def test_of_two_with_one_row_id_at_once_one_must_try_again() -> None:
 def test_a_table_of_another_schema_is_noticed() -> None:
     database = SqlDatabase()
     database.execute("CREATE TABLE t (id INTEGER PRIMARY KEY, name TEXT NOT NULL)")
-    current = TableRows(replace(new_table("t", (ID, NAME), PrimaryKey("t_pkey", (0,))), id=1))
+    current = TableRows(replace(new_table("t", (ID, NAME), PrimaryKey("t_pkey", (0,))), id=1).with_not_nulls_named())
     assert current.is_current(Transaction(database.view))
     changed = TableRows(replace(current.table, checks=(Check("c", "id > 0"),)))
     assert not changed.is_current(Transaction(database.view))
