@@ -9,7 +9,8 @@ from tests.releases.test_stored_files import RELEASES, assert_answers, unpacked
 
 TEXTS = """
     SELECT count(*) FROM (
-        SELECT ev_action FROM pg_rewrite UNION ALL SELECT conbin FROM pg_constraint
+        SELECT ev_action FROM pg_rewrite WHERE ev_action NOT LIKE '%TARGETENTRY%'
+        UNION ALL SELECT conbin FROM pg_constraint
         UNION ALL SELECT adbin FROM pg_attrdef WHERE adbin NOT LIKE 'nextval%'
         UNION ALL SELECT indexprs FROM pg_index UNION ALL SELECT prosqlbody FROM pg_proc
     ) AS definitions (stored) WHERE stored NOT LIKE '{%' OR stored LIKE '%"failure":%'

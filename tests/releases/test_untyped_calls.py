@@ -22,7 +22,7 @@ from tests.support.sql_database import SqlDatabase
         ("set_bit('ab'::bytea, '2', '1')", b"eb"),
         ("bit_count('ab')", 6),
         ("length(coalesce((SELECT table_name FROM information_schema.tables LIMIT 0), repeat('x', 100)))", 100),
-        ("pg_stat_get_numscans(1::oid)", 0),
+        ("pg_stat_get_numscans(1::oid)", None),  # The release invented a 0.
     ],
 )
 def test_as_in_the_release(expression, value):

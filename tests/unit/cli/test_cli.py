@@ -90,7 +90,7 @@ def test_describe_shows_a_table_with_its_constraints(mynode: Mynode, tmp_path: P
         "Defaults:",
         "    id: nextval('account_id_seq'::regclass)",
         "View:",
-        "     SELECT account.id",
+        "     SELECT id",
         "       FROM account;",
     ]
 

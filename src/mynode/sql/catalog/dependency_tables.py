@@ -9,6 +9,7 @@ from collections.abc import Iterator, Mapping, Sequence
 from typing import Final
 
 from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import FIRST_OID, Catalog
 from mynode.relation.definitions import KEY, Definition, Use, is_bound, uses_in
 from mynode.relation.dependencies import object_with
@@ -56,7 +57,12 @@ def _action(objects: CatalogObjects, rule: Row) -> str:
     """As much of PostgreSQL's node tree as PostgREST reads, to find the keys and the foreign keys of a view."""
     views = objects.kept(_action, lambda: {objects.rule_oid(each): each for each in objects.catalog.all_views()})
     view = views[int(str(rule[0]))]
-    origins = definitions.origins_in(view, objects.catalog) if is_bound(view.query) else ()
+    try:
+        origins = definitions.origins_in(view, objects.catalog) if is_bound(view.query) else []
+    except SqlError as error:
+        if not error.sqlstate.startswith("42"):
+            raise
+        origins = []  # An older view that cannot be bound must not make the table unreadable.
     entries = (
         f"{{TARGETENTRY :resno {number} :resorigtbl {table} :resorigcol {column} :resjunk false}}"
         for number, (table, column) in enumerate(origins, 1)
