@@ -340,7 +340,7 @@ class Backend:
         data = self._data
         started = now - timedelta(seconds=self.elapsed_s()) if self.sql else None
         state, changed, wait = _STATES[data.transaction_status], started, ("Client", "ClientRead")
-        in_transaction_since = None if data.block is None else data.block.now
+        in_transaction_since = None if data.block is None else data.block.began
         effect, took_s = self.activity.effect, self.activity.took_s
         if took_s is None:
             kind, name = _WAIT_EVENTS.get(type(effect).__name__, ("", ""))

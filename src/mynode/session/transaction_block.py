@@ -98,6 +98,11 @@ class TransactionBlock:
         self.can_time_out = True
         self._end: MyNodeError | None = None
 
+    @property
+    def began(self) -> datetime | None:
+        """When it began; None if it is `lost`."""
+        return None if self.now is datetime.min else self.now
+
     @classmethod
     def lost(cls, number: int, settings: Settings) -> TransactionBlock:
         """A transaction that the client believes to be open, but that no session has. It can only be ended."""
