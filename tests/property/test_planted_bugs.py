@@ -394,9 +394,9 @@ BUGS = {
         Bug(
             "a statement in flight is sent again unsettled",
             mynode.session.arrival,
-            "arrive",
-            "if move.unanswered else None",
-            "if False else None",
+            "_settle",
+            "if not move.may_commit:",
+            "if True:",
             SESSIONS,
         ),
         Bug(
@@ -410,10 +410,10 @@ BUGS = {
         Bug("a session forgets its settings", mynode.session.arrival, "_take_over", "part.settings", "{}", SESSIONS),
         Bug(
             "advisory locks stay behind",
-            mynode.session.arrival,
-            "arrive",
-            "ticket.node, ticket.locks",
-            "ticket.node, None",
+            AdvisoryLocks,
+            "adopt",
+            "if carried is None:",
+            "if True:",
             SESSIONS,
         ),
         Bug(
