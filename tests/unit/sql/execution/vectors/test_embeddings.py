@@ -10,10 +10,13 @@ import pytest
 from mynode.base.errors import MyNodeError
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.sql.execution.vectors import scan
+from mynode.sql.physical import vector_forms
 from mynode.values.embeddings import distances, forms
 from mynode.values.embeddings.classes import CLASSES, FloatEmbedding, SparseEmbedding
 from mynode.values.packing import pack_value, unpack_value
 from tests.support.examples import IS_SOAK
+from tests.support.spilling import spilling
+from tests.support.sql_database import SqlDatabase
 from tests.support.sql_sessions import SessionDatabase
 
 ROWS = 9_000
@@ -128,6 +131,37 @@ def test_many_rows_get_the_distances_that_single_rows_get(type_):
     assert str(many) == str([session.execute(f"{select} WHERE id = $2", own, row[0])[0] for row in many])
     assert (len(many), many[0][1]) == (91, 0)
     assert [row[1] for row in many[:90]] == pytest.approx(np.linalg.norm(numbers - numbers[0], axis=1), rel=1e-3)
+
+
+OPERATORS = """
+SELECT v, count(*) FROM t GROUP BY v ORDER BY 1
+SELECT * FROM t ORDER BY v <=> '[1,2]' DESC, id
+SELECT a.id, b.v, b.v <-> '[1,1]' FROM t a LEFT JOIN t b ON b.k = a.id AND b.id < 9 ORDER BY 3, 1, 2 LIMIT 30
+SELECT a.id, b.id FROM t a JOIN t b ON a.v = b.v AND a.id < 3 ORDER BY 1, 2
+SELECT id, coalesce(v, added), CASE WHEN k = 1 THEN v ELSE added END <=> '[1,2]' FROM t WHERE k < 2 ORDER BY id
+SELECT v FROM t WHERE k = 1 UNION SELECT v FROM t WHERE k = 2 ORDER BY 1
+SELECT k, avg(v), count(v), min(v <-> '[1,1]'), array_agg(v ORDER BY id) FROM t GROUP BY k ORDER BY k
+SELECT id FROM t WHERE vector_dims(mixed) = 2 ORDER BY mixed <-> '[1,2]', id LIMIT 5
+SELECT id FROM t WHERE v IS NULL OR v <#> '[1,1]' < -11 ORDER BY v <-> NULL, id
+""".strip().splitlines()
+
+
+def test_all_operators_treat_packed_embeddings_as_they_treat_rows(monkeypatch):
+    database = SqlDatabase()
+    database.execute("CREATE EXTENSION vector")
+    database.execute("CREATE TABLE t (id int PRIMARY KEY, k int, v vector(2), mixed halfvec)")
+    values = "n, n % 5, CASE WHEN n % 7 > 0 THEN ARRAY[n % 11, n % 3] END, array_fill(1, ARRAY[1 + n % 2])"
+    database.execute(f"INSERT INTO t SELECT {values} FROM generate_series(1, 100) n")
+    database.execute("ALTER TABLE t ADD added vector(2) DEFAULT '[1,1]'")
+
+    def answers():
+        return [str(database.copy().execute(sql).rows) for sql in OPERATORS]
+
+    on_vectors = answers()
+    with spilling(0):
+        assert answers() == on_vectors
+    monkeypatch.setattr(vector_forms, "_scans_embeddings", lambda _: False)
+    assert answers() == on_vectors
 
 
 def test_a_distance_cannot_be_indexed():
