@@ -216,10 +216,11 @@ def _parse_named_table(cursor: Cursor) -> ast.NamedTable | ast.FunctionTable:
     if cursor.symbol == "(":
         return _parse_function_table(cursor, _one_for_each_array(_parse_call(cursor, table)), table.position)
     named = ast.NamedTable(table, *_parse_alias(cursor), table.position)
-    return replace(named, sample=_parse_sample(cursor)) if cursor.accept("TABLESAMPLE") else named
+    return replace(named, sample=_parse_sample(cursor)) if cursor.symbol == "TABLESAMPLE" else named
 
 
 def _parse_sample(cursor: Cursor) -> ast.Sample:
+    cursor.advance()
     method = parse_table(cursor)
     cursor.expect("(")
     percent, seed = parse_expression(cursor), None
