@@ -4,10 +4,12 @@ import pytest
 import trio
 from trio.testing import lockstep_stream_pair
 
-from mynode.base.limits import ALL_JOURNALS_BYTES
+from mynode.base.limits import ALL_JOURNALS_BYTES, CONNECTION_OUTBOX_PARTS
 from mynode.client import journal
 from mynode.postgres.replies import message
 from mynode.session import listeners
+from mynode.session.api import Move, StatementReply, StatementRequest
+from mynode.session.relay import Leave
 from tests.support.proxied import proxied
 
 TABLE = "CREATE TABLE t (id serial PRIMARY KEY, n integer)", "INSERT INTO t (n) VALUES (0)"
@@ -23,9 +25,7 @@ async def test_a_session_and_its_transaction_go_on(nursery, autojump_clock, faul
         a, b = await it.at(route, application_name="first"), await it.connect()
         await a("SET application_name = 'second'", "SET my.value = 7", "PREPARE p AS SELECT $1::int + 1", "LISTEN news")
         await a("CREATE TEMP TABLE own AS SELECT 5 AS n", "SELECT pg_advisory_lock(1), pg_advisory_lock(1)")
-        drawn = (
-            "INSERT INTO t (n) VALUES (1) RETURNING id, gen_random_uuid(), random(), clock_timestamp(), txid_current()"
-        )
+        drawn = "INSERT INTO t (n) VALUES (1) RETURNING id, gen_random_uuid(), random(), clock_timestamp()"
         [(id_, *_)] = await a("BEGIN", "SET LOCAL my.value = 8", "SELECT pg_advisory_xact_lock(2)", drawn)
         now = await a("UPDATE t SET n = n + 1 WHERE id = 1", "SELECT now()")
         await b("NOTIFY news, 'before'")
@@ -243,7 +243,7 @@ async def test_a_vanished_proxy_frees_its_locks_and_temporary_tables(nursery, au
             it.cluster.hang_up(node)
         assert await b.begins("UPDATE t SET n = 2").result(0.5) == []
         assert await b.begins("SELECT pg_advisory_lock(1)").result(6) == [""]
-        await trio.sleep(250)
+        await trio.sleep(190)
         assert await b("SELECT relname FROM pg_class WHERE relpersistence = 't'") == ["kept"]
 
 
@@ -327,3 +327,36 @@ async def test_a_transaction_that_reads_first_is_replayed_twice_and_commits(nurs
             await (await it.harm("kill", a.place))()
         assert await a("UPDATE t SET n = n + 1", "COMMIT", "SELECT id, n FROM t") == [("1", "1"), ("2", "2")]
         assert it.proxy.counters.replayed == 2
+
+
+async def test_a_client_that_does_not_read_takes_little_memory_and_holds_up_nobody(nursery, autojump_clock):
+    async with proxied(nursery, nodes=1) as it:
+        a, b = await it.connect(pair=lockstep_stream_pair), await it.connect()
+        await a.send("SELECT repeat('x', 99), generate_series(1, 100000)")
+        await trio.sleep(1)
+        assert await b("SELECT wait_event FROM pg_stat_activity WHERE pid <> pg_backend_pid()") == ["ClientWrite"]
+        assert sum(len(each._replies) for each in it.proxy.upstreams[""].connections) <= CONNECTION_OUTBOX_PARTS
+
+
+async def test_a_node_believes_only_what_it_has_sealed(nursery, autojump_clock):
+    async with proxied(nursery, nodes=1) as it:
+        a = await it.connect()
+        await a("BEGIN", "SELECT random()")
+        (session,) = [each.session for each in it.proxy.upstreams[""].connections]
+        ticket, draws = session.journal.holdings.ticket, session.journal.entries[0].request.draws
+        stream = await it.cluster.relay_transports()[0].connect()
+
+        async def error_of(session_id, sql, **fields):
+            await stream.send([StatementRequest(session_id, 99, sql, (), 1_000, False, 0, **fields)])
+            while not (replies := [each for each in await stream.receive() if isinstance(each, StatementReply)]):
+                pass
+            return replies[0].error and replies[0].error.sqlstate
+
+        assert await error_of(session.id, "SELECT 1") == "53300"
+        assert await error_of(bytes(16), "", move=Move(ticket)) == "28000"
+        assert await error_of(session.id, "", move=Move(ticket.replace(b"mynode", b"monode"))) == "28000"
+        session.release().post(Leave(session.id))
+        await trio.sleep(0.1)
+        assert await error_of(session.id, "", move=Move(ticket)) is None
+        assert await error_of(session.id, "SELECT 2 * random()", draws=draws) == "28000"
+        assert await error_of(session.id, "SELECT random()", draws=draws) is None

@@ -53,6 +53,7 @@ from mynode.session.api import (
     CancelRequest,
     CloseRequest,
     ErrorInfo,
+    Move,
     StatementReply,
     StatementRequest,
     TransactionStatus,
@@ -144,11 +145,6 @@ class LastingSession:
     def is_idle(self) -> bool:
         """Whether it is on a node, outside a transaction, and runs no statement."""
         return self._moving is None and self.link is not None and not (self._pending or self.journal.is_open)
-
-    @property
-    def may_have_run(self) -> bool:
-        """Whether a statement was sent whose outcome is not known."""
-        return any(each.sent_as for each in self._pending)
 
     # --- the user's side ----------------------------------------------------------------------------------------------
 
@@ -336,7 +332,7 @@ class LastingSession:
                 self._end(error)
 
     def _end(self, why: MyNodeError) -> None:
-        if self.may_have_run:
+        if (move := self._next_move()).unanswered and move.may_commit:
             why = OutcomeUnknownError(
                 f"the statement may have been committed: {why.message}",
                 hint="Check whether it took effect before you run it again.",
@@ -379,15 +375,15 @@ class LastingSession:
                 hint="Check the nodes with `mynode status`.",
             )
 
+    def _next_move(self) -> Move:
+        if (last := next((each for each in reversed(self._pending) if each.sent_as), None)) is None:
+            return self.journal.move()
+        return self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor, last.request.sql)
+
     async def _arrive(self, link: Link) -> StatementReply:
         self.link = link
         link.follow(self.id, self)
-        last = next((each for each in reversed(self._pending) if each.sent_as), None)
-        move = (
-            self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor, last.request.sql)
-            if last
-            else self.journal.move()
-        )
+        move = self._next_move()
         self._post(link, StatementRequest(self.id, 0, "", (), MOVE_TIMEOUT_MS, False, 0, move=move), None)
         reply = await self._next_reply()
         if reply.error is None or (reply.trail is not None and reply.trail.has_settled):
@@ -439,9 +435,13 @@ class LastingSession:
                 self._send(link, each)
         if not self._pending:
             self._troubled_since = inf
-        for message in (*filter(None, [rest]), *arrived):
-            if self.link is link and self._moving is None:
-                self.lose(link, message) if isinstance(message, MyNodeError) else self.receive(message)
+        for message in arrived if rest is None else (rest, *arrived):
+            if self.link is not link:
+                break
+            if isinstance(message, MyNodeError):
+                self.lose(link, message)
+            else:
+                self.receive(message)
 
     async def _replay(self, link: Link) -> bool:
         """Whether the open transaction has given the same answers again."""

@@ -350,7 +350,6 @@ class Link:
                 if isinstance(reply, Pong):
                     self.pong, self.version = reply, reply.version
                     self.ready_at = self.heard_at if reply.is_ready else self.ready_at
-                    self._greeted.set()
                     continue
                 if (follower := self.followers.get(reply.session_id)) is not None:
                     follower.receive(reply)
@@ -370,6 +369,7 @@ class Link:
                     del self._attempts[reply.session_id]
                 elif self._is_exclusive:
                     await self._reader_has_room(attempt)
+            self._greeted.set()
 
     def _take_other(self, message: RelayReply, attempt: Attempt | None) -> None:
         if isinstance(message, Told):

@@ -19,7 +19,7 @@ from mynode.session.relay import LoggedIn, LogIn, RelayReply
 class RelayedLogin:
     """One login. Implements `postgres.login.Checker` and `client.link.Follower`. Call `close` at the end.
 
-    The first step tries all nodes, for as long as a statement would. The password is then bound to that node.
+    The first step tries all nodes, for as long as a statement would. The last one needs the node of the one before.
 
     Attributes:
         result: the node's last answer.
@@ -54,7 +54,12 @@ class RelayedLogin:
 
     async def first(self, message: str, end_point: bytes | None, *, is_bound: bool) -> str:
         """See `Checker`. The node cannot check what a proxy says about its TLS, so no login is bound to that."""
-        return (await self._ask(message)).text
+        try:
+            return (await self._ask(message)).text
+        except NoQuorumError:  # Nothing that the client has been told depends on the node yet.
+            if not await self.needs_password():
+                raise
+            return (await self._ask(message)).text
 
     async def last(self, message: str) -> str:
         """See `Checker`."""

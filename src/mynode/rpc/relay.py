@@ -70,12 +70,12 @@ class RelayCall:
             if is_limited and relay.has_admitted:
                 buffer_of(stream).allow(MAX_MESSAGE_BYTES)
                 is_limited = False
-            if (members := relay.take_members()) is not None:
-                await in_asyncio(self._stream.send_message(members_frame(members)))
-            elif not items:
+            if (members := relay.take_members()) is None and not items:
                 return
             while items and max(map(len, items)) > LONG_BYTES:
                 await in_asyncio(send_long(stream, SESSION_BATCH, pack_batch((b"",)), items.pop(0)))
             for batch in pack_batches(items):
                 if not send_nowait(stream, delimited(SESSION_BATCH, batch)):
                     await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))
+            if members is not None:  # The first frame must have the `Pong`.
+                await in_asyncio(self._stream.send_message(members_frame(members)))

@@ -347,9 +347,8 @@ class SessionData:
             self.tape.is_incomplete = True
 
     def take_index(self) -> int:
-        """See `SessionSettings.take_index`."""
-        tape, take = self.tape, lambda: in_place(take_index())
-        return self.backend.take_index(take if tape is None else lambda: tape.value("index", take))
+        """See `SessionSettings.take_index`. A replay takes a new one: snapshots may have shown the old as ended."""
+        return self.backend.take_index(lambda: in_place(take_index()))
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
