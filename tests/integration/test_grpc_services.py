@@ -79,6 +79,8 @@ async def test_reflection_describes_every_service_and_health_says_serving(port: 
         "mynode.v1.SqlService": {
             "Execute": ["mynode.v1.ExecuteRequest", "mynode.v1.ExecuteResponse"],
             "Session": ["mynode.v1.SessionFrame", "mynode.v1.SessionFrame"],
+            "Roam": ["mynode.v1.SessionFrame", "mynode.v1.SessionFrame"],
+            "Relay": ["mynode.v1.SessionFrame", "mynode.v1.SessionFrame"],
         },
     }
     services = ["", "mynode.v1.ClusterService", "mynode.v1.RaftService", "mynode.v1.SqlService"]

@@ -282,6 +282,7 @@ async def test_cancel_and_terminate_reach_a_session_that_has_moved(nursery, auto
         running = await a.waits("SELECT pg_sleep(100)")
         await it.harm("kill", a.place)
         await running.goes_on(2)
+        assert await b(f"SELECT mynode_is_here({a.pid}), mynode_is_here({b.pid})") == [("f", "t")]
         assert await b(f"SELECT pg_cancel_backend({a.pid})") == ["t"]
         assert await running.result() == "57014"
         assert await b(f"SELECT pg_terminate_backend({a.pid})") == ["t"]

@@ -95,6 +95,7 @@ def use_psycopg(url):
         assert connection.pgconn.exec_(b"SELECT to_timestamp(0)").get_value(0, 0) == b"1970-01-01 09:00:00+09"
         shown = connection.pgconn.exec_(b"SELECT indkey, ROW(0.1::real, 'a'::char(2)) FROM pg_index LIMIT 1")
         assert (shown.get_value(0, 0), shown.get_value(0, 1)) == (b"1", b'(0.1,"a ")')
+        assert connection.execute("SELECT %s || 'b'", (long := "a" * 3_000_000,)).fetchone() == (long + "b",)
         (cancel := Timer(0.3, connection.cancel_safe)).start()
         with pytest.raises(psycopg.errors.QueryCanceled):
             connection.execute("SELECT pg_sleep(20)")

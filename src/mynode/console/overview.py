@@ -31,7 +31,7 @@ _TABLES: Final = """
     WHERE relkind IN ('r', 'm') AND nspname NOT IN ('pg_catalog', 'information_schema') ORDER BY 5 DESC, 2 LIMIT 100"""
 _SESSIONS: Final = """
     SELECT pid, usename, datname, state, date_part('epoch', now() - query_start), query
-    FROM pg_stat_activity AS for_console WHERE query NOT LIKE '%for_console%' AND pid / 32768 = pg_backend_pid() / 32768
+    FROM pg_stat_activity AS for_console WHERE query NOT LIKE '%for_console%' AND mynode_is_here(pid)
     ORDER BY state = 'idle', 5 DESC LIMIT 50"""
 _WAITS: Final = """
     WITH activity AS MATERIALIZED (TABLE pg_stat_activity), for_console AS MATERIALIZED (

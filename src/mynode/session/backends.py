@@ -382,6 +382,10 @@ class Backend:
             rows += backends.host.sessions_elsewhere(pid)
         return sorted(rows, key=lambda row: row.pid)
 
+    def is_beside(self, pid: int) -> bool:
+        """See `SessionBackend`."""
+        return pid in self._backends.by_pid
+
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Like `Backends.signal`, for a session of any node."""
         backends = self._backends

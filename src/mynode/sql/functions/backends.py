@@ -131,6 +131,9 @@ class SessionBackend(Protocol):
     def newest_view(self) -> ReadView | None:
         """That of its node, if it has one."""
 
+    def is_beside(self, pid: int) -> bool:
+        """Whether the session with this process id is on its node."""
+
     def signal(self, pid: int, *, terminates: bool) -> bool:
         """Cancel a session's statement, or terminate the session. Returns whether there is such a session."""
 
@@ -275,6 +278,7 @@ BACKENDS: Final = (
         )
     ),
     Function("pg_backend_pid", (), INTEGER, lambda context: context.backend().pid, takes_context=True),
+    _VOLATILE("mynode_is_here", (INTEGER,), BOOLEAN, lambda context, pid: context.backend().is_beside(pid)),
     _VOLATILE("pg_cancel_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=False)),
     _VOLATILE("pg_terminate_backend", (INTEGER,), BOOLEAN, partial(_signal, terminates=True)),
     _VOLATILE("pg_terminate_backend", (INTEGER, BIGINT), BOOLEAN, partial(_signal, terminates=True)),
