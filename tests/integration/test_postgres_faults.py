@@ -120,8 +120,8 @@ async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump
 @pytest.mark.parametrize(
     "sql",
     [
-        "SELECT bump(), ctid FROM t WHERE id = 2",
-        "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING repeat('x', 3000000), '(0,1)'::tid",
+        "SELECT bump(), '(02ab,1)'::tid FROM t WHERE id = 2",
+        "UPDATE t SET n = n + 1 WHERE id = 1 RETURNING repeat('x', 3000000), '(02ab,1)'::tid",
     ],
     ids=["select", "long_row"],
 )
@@ -135,7 +135,7 @@ async def test_write_whose_result_has_no_binary_format(nursery, autojump_clock, 
 
 @pytest.mark.parametrize(
     ("returned", "options"),
-    [("'€'", "ENCODING 'latin1'"), ("'(0,1)'::tid", "FORMAT binary"), ("id", "FORMAT csv, FORCE_QUOTE (other)")],
+    [("'€'", "ENCODING 'latin1'"), ("'(02ab,1)'::tid", "FORMAT binary"), ("id", "FORMAT csv, FORCE_QUOTE (other)")],
     ids=["encoding", "binary", "column"],
 )
 async def test_copy_of_a_write_whose_rows_cannot_be_sent(nursery, autojump_clock, connect, returned, options):
