@@ -18,7 +18,14 @@ from mynode.importer.servers import Connection, column, connect, is_passing, say
 from mynode.importer.trial import Trial, describe
 from mynode.sql.syntax.keywords import always_quoted
 
-_LOCALE: Final = "datlocprovider", "datcollate", "datctype", "datlocale", "daticulocale", "daticurules"
+_LOCALE: Final = {
+    "datcollate": "LC_COLLATE",
+    "datctype": "LC_CTYPE",
+    "datlocale": "LOCALE",
+    "daticulocale": "LOCALE",
+    "daticurules": "ICU_RULES",
+}
+"""The columns of `pg_database` in any version."""
 
 
 def identity_of(source: Connection) -> str:
@@ -43,7 +50,7 @@ def begin(options: ImportOptions, database: str, source: Connection, cluster: Co
             if not _is_empty(target):
                 raise OperationRefusedError(f'the database "{database}" is not empty', hint="Use --database.")
             if exists and (there := _locale(source)) != (here := _locale(target)):
-                refusals.append(f"the sort order {there}\n      the database exists with {here} (Use --database.)")
+                refusals.append(f"{there}\n      the database exists with {here} (Name a new one with --database.)")
             _load(options, dump, source, target, refusals)
         unless_loaded.pop_all()
 
@@ -75,7 +82,7 @@ def _is_empty(target: Connection) -> bool:
 
 def _locale(connection: Connection) -> str:
     row = value(connection, "SELECT to_json(d) FROM pg_database d WHERE datname = current_database()")
-    return "/".join(row[name].lower().replace("-", "") for name in _LOCALE if row.get(name))
+    return ", ".join(f"{word} {row[name].replace('UTF-8', 'utf8')}" for name, word in _LOCALE.items() if row.get(name))
 
 
 def _load(options: ImportOptions, dump: Dump, source: Connection, target: Connection, refusals: list[str]) -> None:

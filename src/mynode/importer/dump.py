@@ -17,9 +17,9 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 
 from mynode.base.errors import ConfigError, OperationRefusedError
 from mynode.base.frozen import Frozen
-from mynode.shell.script import ScriptCutter
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.tokens import split_statements
+lazy from mynode.shell.script import ScriptCutter
 
 QUOTED: Final = r'"(?:[^"]|"")*"'
 NAME: Final = rf"(?:{QUOTED}|[a-z_][a-z0-9_]*)"
