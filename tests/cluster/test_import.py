@@ -161,3 +161,15 @@ async def test_a_difference_is_reported(server: SourceServer, node: str, tmp_pat
     assert (code, await following.wait()) == (1, 0)
     assert '"public"."orders" differs: some of its 1 rows have other values' in said
     assert "the source's schema has changed" in said
+
+
+async def test_a_failed_copy_goes_on_with_a_new_snapshot(server: SourceServer, node: str) -> None:
+    run(server.url(), "CREATE DATABASE again")
+    run(old := server.url("again"), *SHOP, "CREATE TABLE words (word text PRIMARY KEY)")
+    run(old, "INSERT INTO words VALUES (repeat('x', 20000))")  # PostgreSQL compresses the key.
+    code, said = await run_mynode("import", old, node)
+    assert (code, "COPY words, line 1" in said) == (1, True), said
+    run(old, "UPDATE words SET word = 'short'; UPDATE orders SET item = 'changed'")
+    code, said = await run_mynode("import", old, node)
+    assert (code, said.count("was copied before")) == (0, 1), said
+    assert run(f"postgresql://mynode@{node}/again", CONTENTS) == run(old, CONTENTS)

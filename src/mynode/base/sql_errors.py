@@ -661,6 +661,21 @@ class CheckOptionViolationError(SqlError):
     sqlstate = "44000"
 
 
+class SourceError(SqlError):
+    """A subscription's source cannot be reached, or has refused a request. `code` is its own SQLSTATE, if any."""
+
+    sqlstate = "08006"
+    code: str | None = None
+
+
+class PasswordRequiredError(SqlError):
+    sqlstate = "2F003"
+
+
+class NoDataFoundError(SqlError):
+    sqlstate = "P0002"
+
+
 def still_needed(what: str, details: list[str], hint: str = "") -> DependentObjectsError:
     """The error for dropping something that other objects depend on."""
     return DependentObjectsError(

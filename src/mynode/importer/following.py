@@ -16,6 +16,8 @@ from mynode.relation.pgoutput import read_lsn
 from mynode.sql.syntax.keywords import string_literal
 
 POLL_S: Final = 0.05
+REPORT_S: Final = 10.0
+"""How often a wait is reported."""
 _QUIET_S: Final = 0.3
 """The source counts as idle if nothing was written for so long."""
 _LOCK_TIMEOUT: Final = "500ms"
@@ -138,12 +140,15 @@ class Following:
 
     def await_last_change(self) -> None:
         """Return when nobody writes to the source's tables, and all that was written is applied."""
-        is_told = False
+        is_told, told_s = False, time.monotonic()
         while True:
             start = self._flushed()
             time.sleep(_QUIET_S)
             is_busy, end = self._has_writers(), self._flushed()
             while (state := self.running()) is not None and (state.tables_to_copy or state.applied_lsn < end):
+                if time.monotonic() >= told_s + REPORT_S:
+                    told_s = time.monotonic()
+                    say(self.progress(state))
                 time.sleep(POLL_S)
             if state is None:
                 raise OperationRefusedError("another command has ended the import")

@@ -17,7 +17,7 @@ from mynode.base.security.access import parse_target
 from mynode.importer import rows
 from mynode.importer.beginning import begin, identity_of
 from mynode.importer.dump import PgDump
-from mynode.importer.following import Following
+from mynode.importer.following import REPORT_S, Following
 from mynode.importer.options import ImportOptions, Mode
 from mynode.importer.record import Record, drop_record, read_record, write_record
 from mynode.importer.servers import (
@@ -36,7 +36,6 @@ PATIENCE_S: Final = 60.0
 """How long a server may be unreachable, once it has been reached."""
 _RETRY_S: Final = 0.5
 _WATCH_S: Final = 0.25
-_REPORT_S: Final = 10.0
 
 
 def run_import(source: str, addresses: str, database: str | None, mode: Mode, *, skips_refused: bool) -> int:
@@ -128,7 +127,7 @@ class _Run:
 
     def _watch(self, following: Following, source: Connection, target: Connection) -> bool:
         """Show the progress. Returns whether this command is to finish the import."""
-        shown, shown_s, goal = "", -_REPORT_S, None
+        shown, shown_s, goal = "", -REPORT_S, None
         is_ready = False
         while (state := following.running()) is not None and state.state not in ("dropping", "disabled"):
             if state.state == "following" and goal is None:
@@ -137,7 +136,7 @@ class _Run:
             if not is_ready and goal is not None and state.applied_lsn >= goal:
                 is_ready, key = True, ", or press Enter" * sys.stdin.isatty()
                 say(f"caught up: stop the application's writes, then run this command with --finish{key}")
-            elif state.state != shown or time.monotonic() >= shown_s + _REPORT_S:
+            elif state.state != shown or time.monotonic() >= shown_s + REPORT_S:
                 shown, shown_s = state.state, time.monotonic()
                 say(following.progress(state))
             if select([sys.stdin] * (is_ready and sys.stdin.isatty()), [], [], _WATCH_S)[0] and sys.stdin.readline():

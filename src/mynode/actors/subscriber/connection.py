@@ -11,7 +11,8 @@ import trio
 lazy import psycopg
 
 from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
-from mynode.sql.subscriptions.source import Login, PasswordRequiredError, SourceError
+from mynode.base.sql_errors import PasswordRequiredError, SourceError
+from mynode.sql.subscriptions.source import Login
 
 type TextRow = tuple[str | None, ...]
 
@@ -101,7 +102,9 @@ async def connected(login: Login) -> AsyncIterator[SourceConnection]:
         raise SourceError(f"could not connect to the publisher: {error.strerror}") from error
     try:
         if login.needs_password and not connection.pgconn.used_password:
-            raise PasswordRequiredError("Non-superuser cannot connect if the server does not request a password.")
+            raise PasswordRequiredError(
+                "password is required", detail="Non-superuser cannot connect if the server does not request a password."
+            )
         connection.pgconn.nonblocking = 1
         yield SourceConnection(connection.pgconn)
     finally:

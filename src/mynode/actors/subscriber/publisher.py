@@ -9,11 +9,11 @@ from typing import Final
 
 from mynode.actors.subscriber.connection import SourceConnection, TextRow, connected
 from mynode.base.frozen import Frozen
-from mynode.base.sql_errors import DuplicateObjectError, FeatureNotSupportedError, PrerequisiteStateError
+from mynode.base.sql_errors import DuplicateObjectError, FeatureNotSupportedError, PrerequisiteStateError, SourceError
 from mynode.relation.pgoutput import lsn_text, read_lsn
 from mynode.relation.subscriptions import Subscription
-from mynode.sql.subscriptions.progress import SlotLostError
-from mynode.sql.subscriptions.source import AskSource, Login, Offer, SourceError
+from mynode.sql.subscriptions.progress import slot_lost
+from mynode.sql.subscriptions.source import AskSource, Login, Offer
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 
 _OLDEST_VERSION: Final = 150_000
@@ -95,12 +95,12 @@ class Publisher:
             raise PrerequisiteStateError('the publisher needs "wal_level" = "logical"', hint="Set it, and restart it.")
 
     async def confirmed(self, slot: str) -> int | None:
-        """Where the slot stands; None if there is none. Raises `SlotLostError`."""
+        """Where the slot stands; None if there is none. Raises the error of `slot_lost`."""
         match await self._slot(slot):
             case []:
                 return None
             case [(_, "lost")]:
-                raise SlotLostError(slot, "has been invalidated by the publisher")
+                raise slot_lost(slot, "has been invalidated by the publisher")
             case [(str(lsn), _)]:
                 return read_lsn(lsn)
         raise SourceError(f'replication slot "{slot}" is not ready yet, or is no logical slot')

@@ -29,14 +29,14 @@ from mynode.actors.subscriber.connection import SourceConnection, TextRow
 from mynode.actors.subscriber.publisher import PublishedTable, Publisher, copied_row, publisher_of
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import without_message
-from mynode.base.sql_errors import SerializationFailureError
+from mynode.base.sql_errors import SerializationFailureError, SourceError
 from mynode.relation.catalog import Catalog
 from mynode.relation.pgoutput import lsn_text
 from mynode.relation.subscriptions import Failure, Standing, Subscription, start_of
 from mynode.session.settings import DEFAULT_ISOLATION, REPLICATION_ROLE, SEARCH_PATH
 from mynode.sql.subscriptions import steps
-from mynode.sql.subscriptions.progress import SlotLostError
-from mynode.sql.subscriptions.source import Login, SourceError
+from mynode.sql.subscriptions.progress import slot_lost
+from mynode.sql.subscriptions.source import Login
 
 log = structlog.get_logger(__name__)
 
@@ -154,9 +154,9 @@ class Worker:
         standing = self._standing()
         confirmed, is_behind = await publisher.confirmed(slot), await publisher.end() < standing.progress.position
         if standing.has_slot and confirmed is None:
-            raise SlotLostError(slot, "no longer exists on the publisher")
+            raise slot_lost(slot, "no longer exists on the publisher")
         if standing.has_slot and is_behind:
-            raise SlotLostError(slot, "is on a publisher whose log ends before the subscription's position")
+            raise slot_lost(slot, "is on a publisher whose log ends before the subscription's position")
         if confirmed is None and not self._own.creates_slot:
             raise SourceError(f'replication slot "{slot}" does not exist on the publisher', hint="Create it.")
         if confirmed is None:

@@ -18,6 +18,7 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     InsufficientPrivilegeError,
+    NoDataFoundError,
     PrerequisiteStateError,
     SqlError,
     UndefinedTableError,
@@ -44,12 +45,6 @@ _RESTRICTED: Final = Restriction(is_action=False, hidden=frozenset())
 
 type _Change = Insert | Update | Delete | Truncate
 type _Aimed = tuple[tuple[_Target, ...], _Change]
-
-
-class MissingRowError(SqlError):
-    """The row that the source has updated or deleted is not here."""
-
-    sqlstate = "P0002"
 
 
 def local_table(catalog: Catalog, schema: str, name: str) -> Table:
@@ -287,7 +282,7 @@ class _Target:
         if self._run(kind, sql, (*values, *wanted), row):
             return
         if not self._run(kind, f"SELECT 1 FROM {self.name} WHERE {self._condition(searched, count(1))}", wanted, row):
-            raise MissingRowError(  # Otherwise a trigger has left it alone.
+            raise NoDataFoundError(  # Otherwise a trigger has left it alone.
                 f"conflict detected on relation {self._shown}: conflict={kind}_missing",
                 detail=f"Could not find the row to be {kind}d. {row()}",
             )

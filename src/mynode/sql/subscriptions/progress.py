@@ -36,15 +36,13 @@ from mynode.sql.subscriptions.apply import Applier
 from mynode.sql.subscriptions.steps import Changes, Claim, Failed, Forget, Rows, Step
 
 
-class SlotLostError(PrerequisiteStateError):
-    """The source no longer has all changes after the subscription's position."""
-
-    def __init__(self, slot: str | None, what: str) -> None:
-        super().__init__(
-            f'replication slot "{slot}" {what}, so changes may be missing',
-            hint="Drop the subscription, empty its tables, and create it again. To go on without the missing changes, "
-            "name a slot with ALTER SUBSCRIPTION ... SET (slot_name = ...), and enable the subscription.",
-        )
+def slot_lost(slot: str | None, what: str) -> PrerequisiteStateError:
+    """The error for a source that no longer has all changes after the subscription's position."""
+    return PrerequisiteStateError(
+        f'replication slot "{slot}" {what}, so changes may be missing',
+        hint="Drop the subscription, empty its tables, and create it again. To go on without the missing changes, "
+        "name a slot with ALTER SUBSCRIPTION ... SET (slot_name = ...), and enable the subscription.",
+    )
 
 
 def take_step(context: ExecutionContext) -> None:
@@ -94,5 +92,5 @@ def _with_slot(progress: Progress, own: Subscription, confirmed: int) -> Progres
         return replace(progress, position=max(progress.position, confirmed), slot_revision=own.slot_revision)
     if confirmed > progress.position:
         where = f"is at {lsn_text(confirmed)}, beyond the subscription's position {lsn_text(progress.position)}"
-        raise SlotLostError(own.options.slot_name, where)
+        raise slot_lost(own.options.slot_name, where)
     return progress

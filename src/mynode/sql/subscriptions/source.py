@@ -8,7 +8,7 @@ lazy import psycopg
 
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import NodeRequest
-from mynode.base.sql_errors import SqlError, SqlSyntaxError
+from mynode.base.sql_errors import PasswordRequiredError, SqlSyntaxError
 from mynode.relation.roles import Roles, role_with
 from mynode.relation.subscriptions import Subscription
 
@@ -21,22 +21,6 @@ _FOR_ANYBODY: Final = frozenset(
     )
 )
 """The options of libpq that use no secret of the node's machine, and write no file there."""
-
-
-class SourceError(SqlError):
-    """The source cannot be reached, or has refused a request. `code` is its own SQLSTATE, if it has sent one."""
-
-    sqlstate = "08006"
-    code: str | None = None
-
-
-class PasswordRequiredError(SqlError):
-    """The connection would rest on the rights of the node's machine, not on those of the subscription's owner."""
-
-    sqlstate = "2F003"
-
-    def __init__(self, detail: str) -> None:
-        super().__init__("password is required", detail=detail)
 
 
 class Login(Frozen):
@@ -62,9 +46,13 @@ class Login(Frozen):
                 "invalid connection string syntax", hint="Write 'host=… dbname=… user=… password=…', or a URL."
             ) from None
         if self.needs_password and not options.get("password"):
-            raise PasswordRequiredError("Non-superusers must provide a password in the connection string.")
+            raise PasswordRequiredError(
+                "password is required", detail="Non-superusers must provide a password in the connection string."
+            )
         if self.needs_password and (others := options.keys() - _FOR_ANYBODY):
-            raise PasswordRequiredError(f'Only superusers can use the connection option "{min(others)}".')
+            raise PasswordRequiredError(
+                "password is required", detail=f'Only superusers can use the connection option "{min(others)}".'
+            )
 
     def __repr__(self) -> str:
         return f"<login of {self.application_name}>"

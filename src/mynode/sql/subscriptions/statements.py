@@ -15,6 +15,7 @@ from mynode.base.sql_errors import (
     InvalidObjectDefinitionError,
     InvalidParameterValueError,
     PrerequisiteStateError,
+    SourceError,
     SqlSyntaxError,
     UndefinedObjectError,
 )
@@ -40,7 +41,7 @@ from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.subscriptions import syntax
 from mynode.sql.subscriptions.apply import local_table
 from mynode.sql.subscriptions.progress import take_step
-from mynode.sql.subscriptions.source import AskSource, Login, Offer, SourceError
+from mynode.sql.subscriptions.source import AskSource, Login, Offer
 from mynode.values.types import BYTEA
 
 _NOT_CONNECTED: Final = Notice(
