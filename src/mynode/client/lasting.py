@@ -64,7 +64,10 @@ from mynode.session.signals import Signal
 LOCKS_PATIENCE_S: Final = 4.5
 """Less than the five seconds for which the leader keeps the locks of a silent node, and a node those of an orphan."""
 MOVE_TIMEOUT_MS: Final = 2_000
-_OF_NODE: Final = frozenset(kind.sqlstate for kind in (ShuttingDownError, NoQuorumError, OutcomeUnknownError))
+MOST_REFUSALS: Final = 3
+"""If so many nodes have let the session in and then refused its statement, the next refusal is the answer."""
+_OF_LOSS: Final = frozenset((ShuttingDownError.sqlstate, OutcomeUnknownError.sqlstate))
+_OF_NODE: Final = _OF_LOSS | {NoQuorumError.sqlstate}
 _RUN_AGAIN: Final = "Run it again."
 
 
@@ -102,6 +105,7 @@ class _Pending:
     draws: bytes = b""
     failure: MyNodeError | None = None
     silent_nodes: int = 0
+    refusals: int = 0
     is_cancelled: bool = False
 
 
@@ -284,10 +288,11 @@ class LastingSession:
 
     def _take(self, pending: _Pending, reply: StatementReply) -> None:
         if reply.error is not None and (reply.sequence > pending.sent_as or _blames_node(reply)):
-            patience_s = self._nodes.options.patience
-            if reply.sequence > pending.sent_as or trio.current_time() < self._troubled_since + patience_s:
-                if self.node is not None:
-                    self._nodes.failed(self.node)
+            if self.node is not None:
+                self._nodes.failed(self.node)
+            pending.refusals += reply.error.sqlstate not in _OF_LOSS
+            is_in_time = trio.current_time() < self._troubled_since + self._nodes.options.patience
+            if reply.sequence > pending.sent_as or (is_in_time and pending.refusals <= MOST_REFUSALS):
                 self._waiting_since = -inf
                 self.move()
                 return
@@ -356,7 +361,8 @@ class LastingSession:
                         await trio.sleep(retry.backoff_s(self._random))
                     tried.add(node.index)
                     self.node = node
-                    link = await _link_to(node)
+                    if (link := await _relay_to(node)) is None:
+                        continue
                     reply = await self._arrive(link)
                 if trio.current_time() >= deadline:
                     raise AdvisoryLocksLostError("no node has confirmed the session's advisory locks in time")
@@ -513,14 +519,17 @@ class _NodeFailed(Exception):
     """The node to which the session is moving cannot take it. Another one may."""
 
 
-async def _link_to(node: Node) -> Link:
+async def _relay_to(node: Node) -> Link | None:
+    """None for a node of the last release. Raises `_NodeFailed`."""
     try:
         link = await node.link()
     except ConnectionFailedError as error:
         raise _NodeFailed from error
-    if not await link.is_relay():
+    if await link.is_relay():
+        return link
+    if not link.is_open:
         raise _NodeFailed
-    return link
+    return None
 
 
 def _blames_node(reply: StatementReply) -> bool:
