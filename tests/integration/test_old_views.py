@@ -43,7 +43,8 @@ async def opened(*, size: int = 1, statement_s: float = 0) -> AsyncIterator[tupl
 
 def is_held(epoch: ref[Epoch]) -> bool:
     """Whether there are views of that epoch, so that what has been replaced since cannot be written to."""
-    gc.collect()
+    if epoch() is not None:
+        gc.collect()
     return epoch() is not None
 
 

@@ -104,7 +104,7 @@ def test_the_tools_read_the_files_and_leave_them_alone(
 @pytest.mark.parametrize("release", WITH_BACKUPS)
 def test_backups(release: str, tmp_path: Path) -> None:
     backups = [unpacked(release, name, tmp_path) for name in ("full.backup", "increment.backup")]
-    restore(backups, tmp_path / "restored", 1, None)
+    restore(list(map(str, backups)), tmp_path / "restored", 1, None, None)
     original = unpacked(release, "cluster-killed", tmp_path) / "node-2"
     assert without_versions(tmp_path / "restored" / "node-1") == without_versions(original)
 

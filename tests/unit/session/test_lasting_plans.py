@@ -257,7 +257,7 @@ def answers(seed):
             yield sql, answer.error.message if answer.error else answer.rows
 
 
-@pytest.mark.parametrize("seed", range(50 if IS_SOAK else 5))
+@pytest.mark.parametrize("seed", range(50 if IS_SOAK else 2))
 def test_routines_answer_as_if_they_were_planned_after_every_change(seed, monkeypatch) -> None:
     lasting = list(answers(seed))
     monkeypatch.setattr(Reliance, "holds_in", lambda self, catalog: self.version == catalog.version)

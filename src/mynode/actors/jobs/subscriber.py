@@ -68,6 +68,7 @@ class Subscriber:
                         running[key] = trio.CancelScope()
                         nursery.start_soon(self._work, *key, running[key])
             seen = view.version
+            del view  # It would keep its pages from being reused.
             await trio.sleep(INTERVAL_S if running else IDLE_INTERVAL_S)
 
     async def _work(self, subscription: Subscription, login: Login, scope: trio.CancelScope) -> None:
