@@ -371,7 +371,13 @@ BUGS = {
             "is_unknown or (was_sent and not is_reply)",
             "is_unknown",
         ),
-        Bug("a COMMIT without an answer counts as rolled back", Session, "_result_after", "statement.is_sent", "False"),
+        Bug(
+            "a COMMIT without an answer counts as rolled back",
+            Session,
+            "_result_after",
+            "if not statement.is_sent",
+            "if True",
+        ),
     ],
     "proxy": [
         Bug(
