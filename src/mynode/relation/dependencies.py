@@ -190,8 +190,8 @@ def _needs_of(record: Record) -> Iterator[Loss]:
             is_part = is_table and isinstance(column, Column) and column.slot not in in_key
             for need in _needs_of_type(column.type, column.domain):
                 yield Loss(Dependent(record, record, column if is_part else None), need)
-        for each in record.published if isinstance(record, Table) else ():
-            yield from (Loss(Dependent(record, record, each), Use(record.oid, slot)) for slot in each.columns or ())
+        for entry in record.published if isinstance(record, Table) else ():
+            yield from (Loss(Dependent(record, record, entry), Use(record.oid, slot)) for slot in entry.columns or ())
         for trigger in record.triggers:
             needs = Use(FIRST_OID + trigger.function), *(Use(record.oid, slot) for slot in trigger.columns)
             yield from (Loss(Dependent(record, record, trigger), need) for need in needs)

@@ -146,8 +146,8 @@ class TransactionReader:
                 start = end
             return
         is_replicated = any(commit.chunks(keyspace.SUBSCRIBED, after_prefix(keyspace.SUBSCRIBED)))
-        changes = self._of_commit(commit, log, logged, renewed)
-        yield ChangedTransaction(start, commit.end, number, commit.time_ms, is_replicated, changes)
+        whole = self._of_commit(commit, log, logged, renewed)
+        yield ChangedTransaction(start, commit.end, number, commit.time_ms, is_replicated, whole)
 
     def _of_commit(
         self, commit: Commit, log: Logged, logged: Sequence[Sequence[Statement]], renewed: Mapping[bytes, Table]

@@ -74,7 +74,8 @@ def recover(paths: Sequence[Path], lost: str, directory: Path) -> int:
         _check_loss(membership, {survivor.identity.node_id for survivor in survivors}, lost_ids)
         _check_silence(newest.identity.cluster_id, membership)
         view = machine.view()
-        cluster_id = make_cluster(directory, 1, view.scan_leaves(b"", None), view.version)
+        records = view.scan_leaves(b"", None)
+        cluster_id = make_cluster(directory, 1, ((keys, [*values]) for keys, values in records), view.version)
     when = f"{datetime.fromtimestamp(time_ms / 1000, UTC):%Y-%m-%d %H:%M:%S} UTC" if time_ms else "an unknown time"
     sys.stdout.write(
         f"{directory}: a new cluster of one node, from {newest.path}\n"

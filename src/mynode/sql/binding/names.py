@@ -641,7 +641,7 @@ def extension_type(name: ast.TypeName) -> SqlType | None:
 
 def _extension_schema(type_name: str) -> str | None:
     type_ = EXTENSION_TYPES.get(type_name)
-    extension = type_ and current_additions().extension(extension_of(type_) or "")
+    extension = None if type_ is None else current_additions().extension(extension_of(type_) or "")
     return None if extension is None else extension.schema
 
 

@@ -87,7 +87,7 @@ def _read(found: re.Match[str]) -> TimeItem:
         offset = int(f"{found['sign']}1") * timedelta(hours=int(found["hours"]), minutes=int(found["minutes"] or 0))
     elif found["zone"]:
         zoned = parse_timetz(f"{day or EPOCH.date()} 00:00 {found['zone']}", None)
-        offset = zoned and zoned.utcoffset()
+        offset = None if zoned is None else zoned.utcoffset()
     seconds, _, fraction = found["time"].partition(".")
     hour, minute, second = map(int, seconds.split(":"))
     clock = time(hour, minute, second, int(fraction.ljust(6, "0")), None if offset is None else timezone(offset))

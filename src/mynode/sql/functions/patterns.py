@@ -246,8 +246,8 @@ def _operator(symbol: str) -> Function:
     return Function(symbol, (TEXT, TEXT), BOOLEAN, run, is_operator=True, failure=Failure.BY_LIKE_PATTERN)
 
 
-def _like_bytes(*parts: bytes) -> bool:
-    return like(*(part.decode("latin-1") for part in parts))
+def _like_bytes(data: bytes, pattern: bytes, escape: bytes) -> bool:
+    return like(data.decode("latin-1"), pattern.decode("latin-1"), escape.decode("latin-1"))
 
 
 PATTERNS: Final = (

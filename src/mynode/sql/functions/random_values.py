@@ -5,6 +5,7 @@ from __future__ import annotations
 import uuid
 from datetime import UTC, datetime, timedelta
 from decimal import Decimal
+from functools import partial
 from random import Random
 from typing import Any, Final, Protocol
 
@@ -84,20 +85,17 @@ def _time_of(value: uuid.UUID) -> datetime | None:
     return shifted(EPOCH_UTC, timedelta(milliseconds=value.time)) if value.version == 7 else None
 
 
+_drawing: Final = partial(Function, takes_context=True, volatile=True)
+
 FUNCTIONS: Final = (
-    *(
-        Function(name, parameters, result, run, takes_context=True, volatile=True)
-        for name, parameters, result, run in (
-            ("random", (INTEGER, INTEGER), INTEGER, _integer),
-            ("random", (BIGINT, BIGINT), BIGINT, _integer),
-            ("random", (NUMERIC, NUMERIC), NUMERIC, _numeric),
-            *(("random_normal", (FLOAT,) * count, FLOAT, _normal) for count in range(3)),
-            ("gen_random_uuid", (), UUID, random_uuid),
-            ("uuidv4", (), UUID, random_uuid),
-            ("uuidv7", (), UUID, _ordered_uuid),
-            ("uuidv7", (INTERVAL,), UUID, _ordered_uuid),
-        )
-    ),
+    _drawing("random", (INTEGER, INTEGER), INTEGER, _integer),
+    _drawing("random", (BIGINT, BIGINT), BIGINT, _integer),
+    _drawing("random", (NUMERIC, NUMERIC), NUMERIC, _numeric),
+    *(_drawing("random_normal", (FLOAT,) * count, FLOAT, _normal) for count in range(3)),
+    _drawing("gen_random_uuid", (), UUID, random_uuid),
+    _drawing("uuidv4", (), UUID, random_uuid),
+    _drawing("uuidv7", (), UUID, _ordered_uuid),
+    _drawing("uuidv7", (INTERVAL,), UUID, _ordered_uuid),
     Function("uuid_extract_version", (UUID,), SMALLINT, lambda value: value.version, nullable=True),
     Function("uuid_extract_timestamp", (UUID,), TIMESTAMPTZ, _time_of, nullable=True),
 )

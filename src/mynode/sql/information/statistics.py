@@ -127,7 +127,7 @@ FUNCTIONS: Final = (
         for kind in ("relation", "attribute")
     ),
 )
-STATEMENT_FUNCTIONS: Final = members_of(
+STATEMENT_FUNCTIONS: Final[tuple[Function, ...]] = members_of(
     "pg_stat_statements",
     (
         replace(_STATEMENTS, parameters=(BOOLEAN,), rows=_statements),

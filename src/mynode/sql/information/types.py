@@ -44,7 +44,7 @@ def _measure(ordinal: int, oid: int, modifier: int) -> Value:
 
 def _below_domain(of_column: str, of_domain: str, column: Record, type_: Record) -> Value:
     """A field of a row of `pg_attribute`, or of its row of `pg_type` if that is a domain."""
-    fields = dict(zip(column.names + type_.names, column.values + type_.values, strict=True))
+    fields: dict[str, Value] = dict(zip(column.names + type_.names, column.values + type_.values, strict=True))
     if not fields.keys() >= {of_column, of_domain, "typtype"}:
         raise DatatypeMismatchError("the arguments must be rows of pg_attribute and pg_type")
     return fields[of_domain if fields["typtype"] == "d" else of_column]

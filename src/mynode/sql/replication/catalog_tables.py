@@ -113,7 +113,7 @@ def slot_rows(context: BackendContext) -> Iterator[Row]:
             None if slot.database is None else names.get(slot.database),
             slot.is_temporary,
             holder is not None,
-            holder and holder.pid,
+            None if holder is None else holder.pid,
             None if slot.lost else position,
             position if is_logical else None,
             "lost"
@@ -141,4 +141,4 @@ def replication_rows(context: BackendContext) -> Iterator[Row]:
             role, began = catalog.roles.get(holder.usename), _EPOCH + timedelta(microseconds=holder.backend_start or 0)
             details = address_of(holder.client_addr), began, "streaming", *[lsn_of(slot.position)] * 4, 0, "async"
             shown = details if may_inspect(catalog, holder.usename) else (None,) * len(details)
-            yield holder.pid, role and role.id, holder.usename, holder.application_name, *shown
+            yield holder.pid, None if role is None else role.id, holder.usename, holder.application_name, *shown

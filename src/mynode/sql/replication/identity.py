@@ -29,7 +29,7 @@ _VERBS: Final = {"update": ("update", "updating"), "delete": ("delete from", "de
 
 def with_identity(table: Table, action: ast.SetReplicaIdentity) -> Table:
     """The table after `ALTER TABLE … REPLICA IDENTITY`. Raises an `SqlError` for an index that cannot serve."""
-    name = action.index and action.index.name
+    name = None if action.index is None else action.index.name
     if name is None or (table.primary_key is not None and table.primary_key.name == name):
         return replace(table, replica_identity=action.kind, identity_index=0)
     if (index := table.index(name)) is None:

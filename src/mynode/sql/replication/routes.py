@@ -52,7 +52,7 @@ def route_of(table: Table, publication: Publication, catalog: Catalog) -> Route 
         if (column.slot in listed if listed else not column.generated or publication.has_generated)
         and not column.is_virtual
     )
-    return Route(publication, target, height, columns, entry and entry.condition)
+    return Route(publication, target, height, columns, None if entry is None else entry.condition)
 
 
 def routes_of(table: Table, publications: Iterable[Publication], catalog: Catalog) -> list[Route]:

@@ -72,7 +72,7 @@ _LATER_ACTIONS: Final = (
 
 def parse_alter(
     cursor: Cursor,
-) -> ast.SchemaChange | ast.AlterSystem | ast.AlterDatabase | ast.Maintain | ast.AccessChange:
+) -> ast.SchemaChange | ast.AlterSystem | ast.DatabaseControl | ast.Maintain | ast.AccessChange:
     """`ALTER TABLE [IF EXISTS] table {RENAME ... | alteration, ...}`, or ALTER of something else."""
     position = cursor.advance().position
     if cursor.token.value == "system":
