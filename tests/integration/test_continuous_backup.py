@@ -94,14 +94,14 @@ class Site:
         return await SqlClient(await self.leader()).execute(sql)
 
     async def state(self):
-        return live(dict((await (await self.leader()).slots.fresh_view()).scan(b"", keyspace.BACKUP)))
+        return live(dict((await (await self.leader()).slots.fresh_view()).scan(b"", keyspace.INHERITED_END)))
 
     def restored(self, time_s=None):
         moment = find_moment(existing_manifest(self.archive), None if time_s is None else int(1000 * time_s))
         chunks = state_at(self.archive, moment, TemporaryFiles(MemoryDisk()))
         pairs = [pair for chunk in chunks for pair in zip(*chunk, strict=True)]
         assert [key for key, _ in pairs] == sorted(dict(pairs))
-        return live({key: value for key, value in pairs if value is not None and key < keyspace.BACKUP})
+        return live({key: value for key, value in pairs if value is not None and key < keyspace.INHERITED_END})
 
     async def status(self):
         return await (await self.leader()).status()
@@ -314,6 +314,8 @@ async def test_a_restore_follows_files_that_are_merged_meanwhile(site, autojump_
     assert moment.span.changes[-1].name not in site.store.files
     chunks = state_at(site.archive, moment, TemporaryFiles(MemoryDisk()))
     assert (
-        live({key: value for chunk in chunks for key, value in zip(*chunk, strict=True) if key < keyspace.BACKUP})
+        live(
+            {key: value for chunk in chunks for key, value in zip(*chunk, strict=True) if key < keyspace.INHERITED_END}
+        )
         == state
     )

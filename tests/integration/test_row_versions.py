@@ -2,9 +2,11 @@
 
 import trio
 
+from mynode.actors.auxiliary.reaper import SILENCE_S
 from mynode.machine.succession import inherited
 from mynode.mvcc.keyspace import ID_OFFSET, INDEXES, ROWS, is_note
 from mynode.mvcc.row_versions import id_of
+from mynode.session.backends import Backends
 from tests.support.waiting import users
 
 TABLES = (
@@ -121,9 +123,25 @@ async def test_a_reader_of_an_outbox_waits_for_ids_that_other_nodes_have_taken(n
         assert await c(settled) == ["first"]
         assert await c("SELECT pg_snapshot_xip(pg_current_snapshot())::text") == [slow]
         assert await c("COMMIT", settled) == ["first", "slow", "fast"]
-        await b("BEGIN", "SELECT txid_current()", "ROLLBACK", "INSERT INTO outbox (event) VALUES ('last')")
-        assert await a(settled) == ["first", "slow", "fast", "last"]
+        await b("BEGIN", "SELECT txid_current()", "ROLLBACK", "SELECT txid_current()")
+        await trio.sleep(0.5)
+        assert await a("INSERT INTO outbox (event) VALUES ('next')", settled) == ["first", "slow", "fast", "next"]
+        await b("BEGIN", "INSERT INTO outbox (event) VALUES ('lost')")
+        await trio.sleep(2 * SILENCE_S)
         await cluster.crash(b.node)
-        waiting = await a.waits(settled)
-        await cluster.start(b.node)
-        assert len(await waiting.result(within_s=30)) == 4
+        assert len(await a("INSERT INTO outbox (event) VALUES ('last')", settled)) == 4
+        await trio.sleep(2 * SILENCE_S)
+        assert await c(settled) == ["first", "slow", "fast", "next", "last"]
+
+
+async def test_nothing_commits_under_an_id_that_a_snapshot_has_shown_as_ended(nursery, autojump_clock, monkeypatch):
+    async with users(nursery, "CREATE TABLE t (id INT)") as (_, (a, b, _c)):
+        [taken] = await b("BEGIN", "INSERT INTO t VALUES (1)", "SELECT txid_current()")
+        has_ended = f"SELECT txid_visible_in_snapshot({taken}, txid_current_snapshot())"
+        assert await a(has_ended) == [False]
+        with monkeypatch.context() as patch:
+            patch.setattr(Backends, "held_indexes", lambda _: lambda _index: False)
+            await trio.sleep(SILENCE_S)
+        assert await a(has_ended) == [True]
+        assert await b("COMMIT") == "40001"
+        assert await a("SELECT id FROM t") == []

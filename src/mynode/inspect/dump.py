@@ -17,11 +17,13 @@ from mynode.machine.commands import (
     BatchCommand,
     CollectCommand,
     DrawCommand,
+    EndIdsCommand,
     FoldCommand,
     PartCommand,
     RetainCommand,
     SlotCommand,
     StageCommand,
+    TakeIdCommand,
     TransactionCommand,
     decode_command,
 )
@@ -165,6 +167,10 @@ def _describe_entry(entry: Entry) -> str:
             return f"{text}, folds writes of large transactions into the tree"
         case SlotCommand(name=name, slot=slot):
             return f"{text}, {'drops' if slot is None else 'sets'} replication slot {name}"
+        case TakeIdCommand(node):
+            return f"{text}, the id of a transaction on node {node}"
+        case EndIdsCommand(indexes):
+            return f"{text}, ends {len(indexes)} ids of transactions"
         case PartCommand():
             return f"{text}, a part of a transaction with {len(command.writes)} writes"
         case StageCommand():

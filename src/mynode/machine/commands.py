@@ -4,7 +4,8 @@ A command is a msgpack array that begins with a tag:
 
 | tag | command     | other elements                                                         |
 |-----|-------------|------------------------------------------------------------------------|
-| 1   | transaction | session, sequence, floor, view, reads, writes, result, [parts, staged] |
+| 1   | transaction | session, sequence, floor, view, reads, writes, result,                 |
+|     |             | [parts, staged, taken]                                                 |
 | 2   | batch       | view, reads, writes, requests                                          |
 | 3   | retain      | session, sequence, floor, entries, result, [age_s]                     |
 | 4   | draw        | session, sequence, floor, counter, count                               |
@@ -13,6 +14,8 @@ A command is a msgpack array that begins with a tag:
 | 8   | stage       | staging, number, writes, [encoded]; see `mvcc.overlay`                 |
 | 9   | fold        | [most_parts, most_writes]                                              |
 | 10  | slot        | view, name, a `mvcc.slots.Slot` or nil                                 |
+| 11  | take id     | node; see `mvcc.taken_ids`                                             |
+| 12  | end ids     | array of unsigned: taken indexes                                       |
 
 | element     | type                                                                                        |
 |-------------|---------------------------------------------------------------------------------------------|
@@ -47,7 +50,7 @@ from msgspec import Meta
 
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import LogIndex, Natural, SessionId, Version
+from mynode.base.ids import LogIndex, Natural, NodeId, SessionId, Version
 from mynode.base.limits import (
     FOLDED_PARTS,
     MAX_COUNTER_BLOCK,
@@ -64,7 +67,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.slots import Slot, SlotName
 from mynode.mvcc.writeset import Write
 
-_LAST_TAG: Final = 10
+_LAST_TAG: Final = 12
 _session_of: Final = attrgetter("session")
 _Positive: TypeAlias = Annotated[int, Meta(ge=1, le=2**63 - 1)]
 _Session: TypeAlias = Annotated[SessionId, Meta(min_length=16, max_length=16)]
@@ -97,6 +100,7 @@ class TransactionCommand(Frozen):
         result: the answer to the client if the transaction commits; the outcome table keeps it.
         parts: the entries with the writes that come before `writes`, in key order.
         staged: its rows and index entries, if it is large. They become visible together with `writes`.
+        taken: the index that it has taken as its id, which must not have been ended; or 0.
     """
 
     session: _Session
@@ -108,6 +112,7 @@ class TransactionCommand(Frozen):
     result: bytes
     parts: tuple[LogIndex, ...] = ()
     staged: Staged | None = None
+    taken: LogIndex = 0
 
 
 class Request(Frozen):
@@ -221,6 +226,18 @@ class SlotCommand(Frozen, tag=10):
     slot: Slot | None
 
 
+class TakeIdCommand(Frozen, tag=11):
+    """List the entry's index as the id of a transaction on this node. That of a copy is soon ended."""
+
+    node: NodeId
+
+
+class EndIdsCommand(Frozen, tag=12):
+    """From now on, nothing can commit under these taken indexes."""
+
+    indexes: tuple[LogIndex, ...]
+
+
 Command: TypeAlias = (
     StageCommand
     | FoldCommand
@@ -231,6 +248,8 @@ Command: TypeAlias = (
     | PartCommand
     | CollectCommand
     | SlotCommand
+    | TakeIdCommand
+    | EndIdsCommand
 )
 
 
@@ -244,6 +263,7 @@ class _FlatTransaction(Frozen, tag=1):
     result: bytes
     parts: tuple[_Positive, ...] = ()
     staged: Staged | None = None
+    taken: Natural = 0
 
 
 class _FlatBatch(Frozen, tag=2):
@@ -274,6 +294,8 @@ _DECODER: Final = msgspec.msgpack.Decoder(
     | _FlatStage
     | FoldCommand
     | SlotCommand
+    | TakeIdCommand
+    | EndIdsCommand
 )
 
 
@@ -286,13 +308,17 @@ def encode_command(command: Command) -> bytes:
     fields: object
     match command:
         case TransactionCommand(session, sequence, floor, result=result):
-            parts = (command.parts, command.staged) if command.staged else (command.parts,) if command.parts else ()
-            fields = [1, session, sequence, floor, *_transaction(command), result, *parts]
+            rest = [command.parts, command.staged, command.taken]
+            while rest and not rest[-1]:
+                rest.pop()
+            fields = [1, session, sequence, floor, *_transaction(command), result, *rest]
         case BatchCommand(requests=requests):
             fields = [2, *_transaction(command), requests]
         case StageCommand(staging, number):
             fields = [8, staging, number, (), [part.encoded for part in command.parts]]
         case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand() | SlotCommand():
+            fields = command
+        case TakeIdCommand() | EndIdsCommand():
             fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
@@ -335,16 +361,15 @@ def decode_command(payload: bytes) -> Command:
     match flat:
         case _FlatTransaction():
             reads, writes = _read_set(*flat.reads), _writes(flat.writes)
-            return TransactionCommand(
-                flat.session, flat.sequence, flat.floor, flat.view, reads, writes, flat.result, flat.parts, flat.staged
-            )
+            rest = flat.result, flat.parts, flat.staged, flat.taken
+            return TransactionCommand(flat.session, flat.sequence, flat.floor, flat.view, reads, writes, *rest)
         case _FlatBatch() if is_ascending(list(map(_session_of, flat.requests))):
             return BatchCommand(flat.view, _read_set(*flat.reads), _writes(flat.writes), flat.requests)
         case _FlatPart():
             return PartCommand(_writes(flat.writes))
         case _FlatStage():
             return StageCommand(flat.staging, flat.number, _staged_parts(flat))
-        case RetainCommand() | CollectCommand() | FoldCommand() | SlotCommand():
+        case RetainCommand() | CollectCommand() | FoldCommand() | SlotCommand() | TakeIdCommand() | EndIdsCommand():
             return flat
         case DrawCommand() if flat.counter[:1] == keyspace.COUNTERS:
             return flat

@@ -19,12 +19,14 @@ from mynode.machine.commands import (
     BatchCommand,
     CollectCommand,
     DrawCommand,
+    EndIdsCommand,
     FoldCommand,
     PartCommand,
     Request,
     RetainCommand,
     SlotCommand,
     StageCommand,
+    TakeIdCommand,
     TransactionCommand,
     decode_command,
 )
@@ -37,6 +39,7 @@ from mynode.mvcc.garbage import Collection
 from mynode.mvcc.journal import Journal
 from mynode.mvcc.overlay import overlaid
 from mynode.mvcc.past import Past
+from mynode.mvcc.taken_ids import TakenIds, decode_taken, encode_taken
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import Write
@@ -214,7 +217,19 @@ class Machine:
         if isinstance(command, FoldCommand):
             self._written_bytes += yield from self._staging.fold(editor, command, self._journal.head.oldest)
             return Committed(entry.index, b"", replayed=False)
+        if isinstance(command, (TakeIdCommand, EndIdsCommand)):
+            self._change_taken(editor, entry.index, command)
+            return Committed(entry.index, b"", replayed=False)
         return (yield from self._apply_once(editor, entry.index, command))
+
+    def _change_taken(self, editor: TreeEditor, index: LogIndex, command: TakeIdCommand | EndIdsCommand) -> None:
+        taken = _taken(editor)
+        if isinstance(command, TakeIdCommand):
+            taken[index] = command.node
+        else:
+            for ended in command.indexes:
+                taken.pop(ended, None)
+        self._write(editor, index, ((keyspace.TAKEN_IDS, encode_taken(taken)),))
 
     def _collect(self, editor: TreeEditor, index: LogIndex, collection: Collection) -> None:
         if overlays := self._staging.overlays:
@@ -231,10 +246,14 @@ class Machine:
         if earlier is not None:
             return earlier
         match command:
-            case TransactionCommand(result=result):
+            case TransactionCommand(result=result, taken=taken):
+                if taken and taken not in _taken(editor):
+                    return Conflicted(keyspace.TAKEN_IDS)
                 failure = yield from self._validate_and_write(editor, version, command)
                 if failure is not None:
                     return failure
+                if taken:
+                    self._change_taken(editor, version, EndIdsCommand((taken,)))
             case RetainCommand(result=result):
                 self._past.retain(editor, version, command.entries, command.age_s)
             case DrawCommand():
@@ -327,6 +346,10 @@ class Machine:
         if self._staging.overlays:
             self._staging.fold_keys(editor, writes)
         self._past.write(editor, writes, version)
+
+
+def _taken(editor: TreeEditor) -> TakenIds:
+    return decode_taken((editor.get(keyspace.TAKEN_IDS) or (0, None))[1])
 
 
 def _part_key(index: LogIndex) -> bytes:

@@ -45,7 +45,7 @@ def inherited(records: Iterable[WriteChunk], old: Version, version: Version) -> 
                 continue
             if key in own:
                 own[key] = value
-            elif key < keyspace.BACKUP and not keyspace.is_note(key):
+            elif key < keyspace.INHERITED_END and not keyspace.is_note(key):
                 kept[0].append(key)
                 kept[1].append(value)
         yield kept

@@ -3,7 +3,7 @@
 **Ids.** The id of a transaction is an index of the log, so ids are unique and rise. Usually it is that of the entry
 which commits the transaction. The tree stores that with each record anyway, so it costs nothing. The transactions of
 a batch commit as one, and share it. A transaction that must know its id earlier, as for `RETURNING xmin`, *takes* the
-index of an empty entry. A restore begins a new log, whose `ID_OFFSET` lets the ids continue.
+index of an entry (`mvcc.taken_ids`). A restore begins a new log, whose `ID_OFFSET` lets ids continue.
 
 **Notes.** Where a row's record and its history would mislead, the transaction also writes a *note*:
 

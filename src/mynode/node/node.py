@@ -18,6 +18,7 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.auxiliary.cluster_requests import ClusterRequestsActor
 from mynode.actors.auxiliary.locks import LocksActor
+from mynode.actors.auxiliary.reaper import ReaperActor
 from mynode.actors.auxiliary.sequences import SequencesActor
 from mynode.actors.auxiliary.sweeper import SweeperActor
 from mynode.actors.jobs.analyzer import Analyzer
@@ -249,6 +250,7 @@ class Node:
         self._requests_inbox: Inbox[RequestsMessage] = Inbox(REQUESTS_INBOX)
         self._sequences_inbox: Inbox[SequencesMessage] = Inbox(SEQUENCES_INBOX)
         self._sweeper_inbox: Inbox[WakeUp] = Inbox(1)
+        self._reaper_inbox: Inbox[WakeUp] = Inbox(1)
 
     def _make_shared(self, files: NodeFiles, max_memory_bytes: int, work_bytes: int) -> None:
         """The objects of `mynode.actors.shared`, and the registry of sessions."""
@@ -278,7 +280,14 @@ class Node:
         self._temporary_files = TemporaryFiles(files.disk, space.check_temporary)
         allowance = Allowance(self._temporary_files, self._shares.work, work_bytes)
         host = NodeHost(
-            node_id, self.raft, self.newest_view, releases, self.tracer, self._sweeper_inbox, self._identity.system_id
+            node_id,
+            self.raft,
+            self.newest_view,
+            releases,
+            self.tracer,
+            self._sweeper_inbox,
+            self._reaper_inbox,
+            self._identity.system_id,
         )
         self.registry = SessionRegistry(self.measures, node_id, allowance, host, Seal(surroundings.secret))
 
@@ -473,6 +482,10 @@ class Node:
             random=self._surroundings.random,
         )
 
+    def _make_reaper(self) -> ReaperActor:
+        backends, inbox = self.registry.backends, self._reaper_inbox
+        return ReaperActor(inbox=inbox, backends=backends, access=self._access, client=self._client, raft=self.raft)
+
     def _make_cluster_requests(self) -> ClusterRequestsActor:
         return ClusterRequestsActor(
             self.node_id,
@@ -644,6 +657,7 @@ class Node:
                 self._make_cluster_requests(),
                 self._make_sequences(),
                 self._make_sweeper(),
+                self._make_reaper(),
             ):
                 nursery.start_soon(actor.run)
             for job in self._make_jobs():

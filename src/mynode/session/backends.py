@@ -6,6 +6,7 @@ from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import replace
 from datetime import datetime, timedelta
+from math import inf
 from typing import Final, Protocol
 from weakref import proxy
 
@@ -17,6 +18,7 @@ from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
 from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.base.tape import Tape
+from mynode.mvcc.taken_ids import taken_in
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.names import SearchPath
@@ -28,10 +30,9 @@ from mynode.session.settings import Settings
 from mynode.session.signals import Signal
 from mynode.session.state import SessionState
 from mynode.session.statistics import Statistics
-from mynode.session.taken_ids import TakenIds, combined
 from mynode.session.tickets import FIRST_ROAMING_PID
 from mynode.session.transaction_block import TransactionBlock
-from mynode.sql.functions.backends import BackendRow, OpenIndexes
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.held_locks import HeldLocks
@@ -123,9 +124,14 @@ class Backends:
         self.node_id = node_id
         self.statistics = statistics
         self.listeners = Listeners()
-        self.taken_ids = TakenIds()
         self.by_pid: dict[int, Backend] = {}
         self._newest = 0
+
+    def held_indexes(self) -> Callable[[int], bool]:
+        """A test whether a session's transaction has taken an index, or may be about to learn that it has."""
+        backends = self.by_pid.values()
+        held, lowest_awaited = {each.taken for each in backends}, min((each.awaited for each in backends), default=inf)
+        return lambda index: index in held or index >= lowest_awaited
 
     def new(self, data: SessionFacts, pid: int = 0) -> Backend:
         """The backend of a new session, with this process id if it is free.
@@ -198,7 +204,8 @@ class Backend:
         self.send: SendSignal = _drop
         self.began: datetime | None = None
         self.client = ClientState()
-        self.has_ids = False
+        self.taken, self.awaited = 0, inf
+        """The index that its transaction has taken as its id; and while it waits for one, a lower bound of that."""
         self.is_terminated = False
         """From `terminate` until a statement has ended."""
         self.session: SessionId = b""
@@ -255,7 +262,7 @@ class Backend:
     def end(self) -> None:
         """Call this at the end of the session. The actor's callbacks are dropped, because they form cycles."""
         self._backends.by_pid.pop(self.pid, None)
-        self.end_ids(0)
+        self.end_id()
         self._reset_callbacks()
         if self.client.on_end is not None:
             if self.listener is not None:
@@ -281,28 +288,21 @@ class Backend:
 
     # --- ids of transactions -----------------------------------------------------------------------------------------
 
-    def take_index(self, take: Callable[[], int]) -> int:
-        """The result of `take`, which counts as running until `end_ids`."""
-        ids, view = self._backends.taken_ids, self.newest_view()
-        ids.awaited[self.pid] = 0 if view is None else view.version + 1
+    def take_index(self, take: Callable[[NodeId], int]) -> int:
+        """The result of `take`, which the session holds until `end_id`, or until its next transaction takes one."""
+        self.end_id()
+        self.awaited = 0 if (view := self.newest_view()) is None else view.version + 1
         try:
-            index = take()
+            self.taken = take(self._backends.node_id)
         finally:
-            del ids.awaited[self.pid]
-        ids.running.setdefault(self.pid, []).append(index)
-        self.has_ids = True
-        return index
+            self.awaited = inf
+        return self.taken
 
-    def end_ids(self, version: Version) -> None:
-        """The session has no transaction any more. It has committed at this version, or at one that the node has."""
-        if self.has_ids:
-            view, self.has_ids = self.newest_view(), False
-            self._backends.taken_ids.end(self.pid, max(version, 0 if view is None else view.version))
-
-    def open_indexes(self, version: Version) -> OpenIndexes:
-        """See `SessionBackend`."""
-        backends = self._backends
-        return combined((*backends.host.open_indexes_elsewhere(version), backends.taken_ids.open_at(version)))
+    def end_id(self) -> None:
+        """The transaction is over. If its COMMIT is still on its way, the log decides between that and the reaper."""
+        taken, self.taken = self.taken, 0
+        if taken and (view := self.newest_view()) is not None and taken in taken_in(view):
+            self._backends.host.left_id()
 
     # --- locks --------------------------------------------------------------------------------------------------------
 

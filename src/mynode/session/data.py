@@ -348,7 +348,7 @@ class SessionData:
 
     def take_index(self) -> int:
         """See `SessionSettings.take_index`. A replay takes a new one: snapshots may have shown the old as ended."""
-        return self.backend.take_index(lambda: in_place(take_index()))
+        return self.backend.take_index(lambda node: in_place(take_index(node)))
 
     def prepared_text(self, name: str) -> str:
         """The PREPARE with this name. Raises `InvalidStatementNameError`."""
@@ -505,6 +505,7 @@ class SessionData:
         """
         if self.block is not None:
             self.block.time_out(why)
+        self.backend.end_id()
         self.cursors.close_all()
 
     def end_segment(self) -> None:

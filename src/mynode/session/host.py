@@ -8,7 +8,7 @@ from mynode.base.ids import NodeId, Version
 from mynode.base.pausing import NodeRequest
 from mynode.mvcc.view import ReadView
 from mynode.session.tracing import Trace
-from mynode.sql.functions.backends import BackendRow, OpenIndexes
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
 
 
@@ -37,10 +37,6 @@ class Host:
         """Wait for the rows of other nodes' sessions: all of them, or the one with this process id."""
         return ()
 
-    def open_indexes_elsewhere(self, version: Version) -> Sequence[OpenIndexes]:
-        """Wait for `TakenIds.open_at` of all other nodes. Raises `NoQuorumError` if one does not answer."""
-        return ()
-
     def signal_elsewhere(self, pid: int, terminates: bool) -> bool:
         """Like `Backends.signal`, for a session of another node. It waits."""
         return False
@@ -61,6 +57,9 @@ class Host:
 
     def left_temporary(self) -> None:
         """A session no longer uses its temporary tables."""
+
+    def left_id(self) -> None:
+        """A transaction that has taken an id is over, and has not committed under it."""
 
     def traced(self, trace: Trace, sql: str, without_literals: str) -> None:
         """A traced statement has ended."""

@@ -767,8 +767,8 @@ class Runner:
             completion = replace(completion, notices=data.state.settings.effective.wanted(completion.notices))
         if data.backend.listener is not None:
             data.backend.settle()
-        if data.backend.has_ids and data.block is None:
-            data.backend.end_ids(version)
+        if data.backend.taken and data.block is None:
+            data.backend.end_id()
         settings = data.state.settings
         return StatementReply(
             self.session_id,

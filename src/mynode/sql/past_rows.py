@@ -2,7 +2,7 @@
 
 The query is a statement of its own. It is planned with the catalog of the past, and runs on the view of the past, with
 the rights that it would have alone. The statement around it belongs to the present, and sees only a function that
-returns rows. The two share their parameters, and nothing else.
+returns rows. The two share only their parameters and the transaction's id.
 
 Invariant: a column of these rows has a type of the present. Where a user's type has changed since, its values pass
 through their text form. Where it is gone, they stay texts.
@@ -101,8 +101,17 @@ class _Past(Frozen):
         scope = self._scope()
         context = ExecutionContext(self.transaction, outer.parameters, outer.now, outer.random, outer.clock)
         context = structs.replace(context, memory=outer.memory, numbers=outer.numbers, settings=outer.settings)
+        own, present = self.transaction.lasting_writes, outer.transaction.lasting_writes
+
+        def step(execution: Iterator[Sequence[Row]]) -> Sequence[Row] | None:
+            """Whichever of the two takes an id first, it is that of the transaction of the present."""
+            own.taken_id = present.taken_id
+            batch = scope.run(next, execution, None)
+            present.taken_id = own.taken_id
+            return batch
+
         with closing(scope.run(prepared.run, context)) as execution:
-            while (batch := scope.run(next, execution, None)) is not None:
+            while (batch := step(execution)) is not None:
                 yield from batch if prepared.as_values is None else map(prepared.as_values, batch)
 
 

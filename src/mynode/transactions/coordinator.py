@@ -37,7 +37,7 @@ from typing import Final
 from msgspec import Struct
 
 from mynode.base.errors import ScatteredWritesError
-from mynode.base.ids import SessionId, Version
+from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.limits import MAX_ROW_LOCKS, OPTIMISTIC_WRITES, SHORT_TRANSACTION_BYTES
 from mynode.base.pausing import in_place, with_pauses
 from mynode.base.sql_errors import (
@@ -51,8 +51,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import Staged, TransactionCommand
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later, stored_outcome
-from mynode.mvcc import row_versions
-from mynode.mvcc.keyspace import CATALOG, COUNTERS, ROWS, TABLE_BYTES, table_of
+from mynode.mvcc import cluster_version, row_versions
+from mynode.mvcc.keyspace import CATALOG, COUNTERS, ID_OFFSET, ROWS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, Locks, Modes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.recheck import Recheck
@@ -712,10 +712,21 @@ def command_of(
 ) -> Steps[TransactionCommand | Outcome]:
     """The command that commits a transaction. Writes that do not fit are proposed before it, which can fail."""
     writes = transaction.writes.in_order() if staged is None else transaction.writes.without_tables()
+    taken = (yield from _taken_index(transaction)) if transaction.writes.taken_id else 0
     parts = (yield from send_ahead(writes)) if transaction.writes.size_bytes > SHORT_TRANSACTION_BYTES else ()
     if not isinstance(parts, tuple):
         return parts
     session, sequence, floor = submission.session, submission.sequence, submission.floor
+    view, reads = transaction.version, transaction.reads
     return TransactionCommand(
-        session, sequence, floor, transaction.version, transaction.reads, () if parts else writes, result, parts, staged
+        session, sequence, floor, view, reads, () if parts else writes, result, parts, staged, taken
     )
+
+
+def _taken_index(transaction: Transaction) -> Steps[LogIndex]:
+    """For `TransactionCommand.taken`. Older formats list no ids, so one of those cannot commit after the upgrade."""
+    view = yield from open_view(OpenView(transaction.version))
+    if cluster_version.cluster_version(view) < 4:
+        transaction.reads.add_key(cluster_version.KEY)
+        return 0
+    return transaction.writes.taken_id - row_versions.id_of(0, view.get(ID_OFFSET))

@@ -14,7 +14,7 @@ from math import ceil
 from typing import Final
 
 from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, OutcomeUnknownError, ReserveError
-from mynode.base.ids import LogIndex, Version
+from mynode.base.ids import LogIndex, NodeId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import (
     KIB,
@@ -27,10 +27,11 @@ from mynode.base.limits import (
 )
 from mynode.base.pausing import pause_if_due
 from mynode.base.progress import Progress, report
-from mynode.machine.commands import CollectCommand, FoldCommand, PartCommand, StageCommand, Staged
+from mynode.machine.commands import CollectCommand, FoldCommand, PartCommand, StageCommand, Staged, TakeIdCommand
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.machine.staging import next_fold
 from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, divided, gathered
+from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.garbage import Collection
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
 from mynode.mvcc.overlay import OverlaidTree, without_overlays
@@ -91,13 +92,17 @@ def _in_pieces(part: Part) -> Iterable[Part]:
     return (Part.of((keys, [piece])) for piece in portions(value or b"", STAGED_ENTRY_BYTES))
 
 
-def take_index() -> Steps[LogIndex]:
-    """The index of a new entry that changes nothing, as the id of a transaction; see `mvcc.row_versions`."""
-    outcome = yield from _propose_again_if_lost(CollectCommand(Collection(0)), "the id")
+def take_index(node: NodeId) -> Steps[LogIndex]:
+    """The index of a new entry, as the id of a transaction on this node; see `mvcc.taken_ids`."""
+    is_listed = cluster_version((yield from open_view(OpenView(0)))) >= 4
+    command = TakeIdCommand(node) if is_listed else CollectCommand(Collection(0))
+    outcome = yield from _propose_again_if_lost(command, "the id")
     return outcome.version if isinstance(outcome, Committed) else unreachable("nothing can conflict with it")
 
 
-def _propose_again_if_lost(command: StageCommand | CollectCommand, what: str = "the writes") -> Steps[Outcome]:
+def _propose_again_if_lost(
+    command: StageCommand | CollectCommand | TakeIdCommand, what: str = "the writes"
+) -> Steps[Outcome]:
     """A copy of the entry does no harm, and nothing is committed yet. So the outcome is never unknown."""
     for attempt in range(1, _TRIES + 1):
         try:

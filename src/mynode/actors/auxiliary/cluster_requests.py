@@ -28,7 +28,6 @@ from mynode.actors.plumbing.cluster_messages import (
     Compact,
     Compaction,
     FindOldest,
-    FindOpenIndexes,
     ListBackends,
     NotHere,
     Oldest,
@@ -189,8 +188,6 @@ class ClusterRequestsActor:
                 if self._access.newest_view.version < awaited:
                     self._access.hurry()
                 reply.answer(Oldest(self._access.newest_view.version, self._backends.oldest_version()))
-            case FindOpenIndexes(version):
-                reply.answer(self._backends.taken_ids.open_at(version))
             case Compact(version):
                 reply.answer(self._compaction(version))
             case CancelBackend(pid, secret, until_ms):

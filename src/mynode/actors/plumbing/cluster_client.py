@@ -13,7 +13,6 @@ from mynode.actors.plumbing.cluster_messages import (
     Compact,
     Failed,
     FindOldest,
-    FindOpenIndexes,
     ListBackends,
     NotHere,
     RequestBody,
@@ -39,7 +38,7 @@ from mynode.relation.counter_records import (
     WriteState,
 )
 from mynode.session.backends import may_be_on
-from mynode.sql.functions.backends import BackendRow, OpenIndexes
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import LockQuestion
 
 ANSWER_PATIENCE_S: Final = 2.0
@@ -112,7 +111,7 @@ class ClusterClient:
         return node != self._node_id and node in self._raft.membership.replicas
 
     async def ask_all(
-        self, request: FindOldest | FindOpenIndexes | Compact | ListBackends, pid: int | None = None
+        self, request: FindOldest | Compact | ListBackends, pid: int | None = None
     ) -> dict[NodeId, Result]:
         """The answers of all nodes, or of those that may have this session; `NotHere` for those that are silent.
 
@@ -134,16 +133,6 @@ class ClusterClient:
                 if pid is None or may_be_on(pid, node):
                     nursery.start_soon(ask, node)
         return answers
-
-    async def open_indexes(self, request: FindOpenIndexes) -> list[OpenIndexes]:
-        """The answers of the other nodes, except silent replicas, which take no ids. Raises `NoQuorumError`."""
-        answers = await self.ask_all(request)
-        if silent := [node for node, answer in answers.items() if not isinstance(answer, OpenIndexes)]:
-            raise NoQuorumError(
-                f"node {min(silent)} did not say which transactions it runs",
-                hint="A snapshot needs all members. Start the node, or remove it from the cluster.",
-            )
-        return [answer for node, answer in answers.items() if node != self._node_id and isinstance(answer, OpenIndexes)]
 
     async def list_backends(self, request: ListBackends) -> list[BackendRow]:
         """The sessions of the nodes that answer in time. A list of all does not wait again for a node that is down."""

@@ -14,7 +14,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import NodeRequest
 from mynode.base.remote_errors import error_from_wire
 from mynode.relation.counter_records import CounterRequest, Grant, ReturnNumbers, SequenceState
-from mynode.sql.functions.backends import BackendRow, OpenIndexes
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, LockList, LockQuestion
 
 FIRST_TAG: Final = 100
@@ -97,12 +97,6 @@ class Oldest(Frozen, tag="oldest"):
     needed: _Number | None
 
 
-class FindOpenIndexes(NodeRequest, tag="find open indexes"):
-    """See `TakenIds.open_at`. New in format 4. Result: `OpenIndexes`."""
-
-    version: _Number
-
-
 class Compact(NodeRequest, tag="compact"):
     """Asks a node to compact its files once it has applied this version. Result, at once: `Compaction`."""
 
@@ -117,28 +111,10 @@ class Compaction(Frozen, tag="compaction"):
 
 
 RequestBody: TypeAlias = (
-    FindOldest
-    | FindOpenIndexes
-    | Compact
-    | CounterRequest
-    | ReturnNumbers
-    | ListBackends
-    | SignalBackend
-    | CancelBackend
-    | LockQuestion
+    FindOldest | Compact | CounterRequest | ReturnNumbers | ListBackends | SignalBackend | CancelBackend | LockQuestion
 )
 Result: TypeAlias = (
-    Oldest
-    | OpenIndexes
-    | Compaction
-    | BackendList
-    | Signalled
-    | LockList
-    | Blockers
-    | Grant
-    | SequenceState
-    | NotHere
-    | Failed
+    Oldest | Compaction | BackendList | Signalled | LockList | Blockers | Grant | SequenceState | NotHere | Failed
 )
 
 

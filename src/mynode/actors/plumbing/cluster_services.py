@@ -10,7 +10,6 @@ import trio
 from mynode.actors.plumbing.cleaner import Cleaner
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_messages import (
-    FindOpenIndexes,
     ListBackends,
     SignalBackend,
 )
@@ -81,8 +80,6 @@ class ClusterServices:
                 return await self._pacer.spread(version)
             case ListBackends():
                 return await self._client.list_backends(request)
-            case FindOpenIndexes():
-                return await self._client.open_indexes(request)
             case SignalBackend():
                 return await self._client.signal(request)
             case AskSource():

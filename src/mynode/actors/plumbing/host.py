@@ -7,7 +7,7 @@ from dataclasses import dataclass
 from typing import override
 
 from mynode.actors.plumbing.cluster_client import peers_for
-from mynode.actors.plumbing.cluster_messages import FindOpenIndexes, ListBackends, SignalBackend
+from mynode.actors.plumbing.cluster_messages import ListBackends, SignalBackend
 from mynode.actors.plumbing.cluster_services import Spread
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
@@ -17,12 +17,10 @@ from mynode.actors.shared.releases import PeerReleases
 from mynode.actors.shared.tracer import Tracer
 from mynode.base.ids import NodeId, Version
 from mynode.base.pausing import NodeRequest, wait_for
-from mynode.base.sql_errors import FeatureNotSupportedError
-from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.view import ReadView
 from mynode.session.host import Host
 from mynode.session.tracing import Trace
-from mynode.sql.functions.backends import BackendRow, OpenIndexes
+from mynode.sql.functions.backends import BackendRow
 from mynode.sql.functions.lock_questions import Blockers, FindBlockers, ListLocks, ListWaits, LockList
 
 
@@ -36,6 +34,7 @@ class NodeHost(Host):
     releases: PeerReleases
     tracer: Tracer
     sweeper: Inbox[WakeUp]
+    reaper: Inbox[WakeUp]
     system_id: int = 0
 
     @override
@@ -53,15 +52,6 @@ class NodeHost(Host):
     @override
     def sessions_elsewhere(self, pid: int | None) -> Sequence[BackendRow]:
         return wait_for(ListBackends(pid)) if peers_for(pid, self.node_id, self.raft.membership) else ()
-
-    @override
-    def open_indexes_elsewhere(self, version: Version) -> Sequence[OpenIndexes]:
-        if not peers_for(None, self.node_id, self.raft.membership):
-            return ()
-        if cluster_version(self.newest.value) < 4:
-            raise FeatureNotSupportedError("snapshots are not supported until all nodes have been upgraded")
-        answers: list[OpenIndexes] = wait_for(FindOpenIndexes(version))
-        return answers
 
     @override
     def signal_elsewhere(self, pid: int, terminates: bool) -> bool:
@@ -89,6 +79,10 @@ class NodeHost(Host):
     @override
     def left_temporary(self) -> None:
         self.sweeper.offer(WakeUp())
+
+    @override
+    def left_id(self) -> None:
+        self.reaper.offer(WakeUp())
 
     @override
     def traced(self, trace: Trace, sql: str, without_literals: str) -> None:

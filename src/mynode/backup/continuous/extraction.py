@@ -19,14 +19,14 @@ def base_blocks(view: ReadView, low: bytes) -> Iterator[Block]:
     the note that makes them garbage, which a later part would come too late for.
     """
     yield Block(view.version, 0, [], [])
-    for live in LiveRanges(view.tree, maxsize).within(low, keyspace.BACKUP):
+    for live in LiveRanges(view.tree, maxsize).within(low, keyspace.INHERITED_END):
         for keys, values in view.scan_leaves(*live):
             yield Block(view.version, 0, keys, [*values])
 
 
 def commit_blocks(commit: Commit) -> Iterator[Block]:
     """Its writes. There is at least one block, so that the backup has every commit's version and time."""
-    chunks = commit.chunks(high=keyspace.BACKUP)
+    chunks = commit.chunks(high=keyspace.INHERITED_END)
     yield Block(commit.version, commit.time_ms, *next(chunks, ([], [])))
     for keys, values in chunks:
         yield Block(commit.version, commit.time_ms, keys, values)

@@ -30,7 +30,6 @@ from mynode.values.types import BIGINT, BOOLEAN, FLOAT, INET, INTEGER, TEXT, TIM
 
 _Time: TypeAlias = Annotated[int, Meta(ge=0, le=1000 * MAX_TIME_MS)]
 """Microseconds since 1970."""
-_Index: TypeAlias = Annotated[int, Meta(ge=0, lt=2**62)]
 _INTEGERS: Final = array_of(INTEGER) or INTEGER
 _POLL_S: Final = 0.02
 
@@ -59,13 +58,6 @@ class BackendRow(Frozen):
     session: str = ""
     progress: Progress | None = None
     copy: CopyProgress | None = None
-
-
-class OpenIndexes(Frozen, tag="open indexes"):
-    """A view has all that was committed under a taken index below `end`, except these; see `session.taken_ids`."""
-
-    end: _Index
-    indexes: tuple[_Index, ...]
 
 
 class Advisory(Protocol):
@@ -139,9 +131,6 @@ class SessionBackend(Protocol):
 
     def locks(self, question: ListLocks | ListWaits) -> LockList | None:
         """The locks of the cluster."""
-
-    def open_indexes(self, version: int) -> OpenIndexes:
-        """Those of the whole cluster. Raises `NoQuorumError` if a member does not answer."""
 
     def blockers(self, pid: int) -> tuple[int, ...]:
         """The sessions for which this one waits."""

@@ -10,12 +10,13 @@ from functools import partial
 from typing import Final, NoReturn
 
 from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS
 from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
+from mynode.mvcc.taken_ids import taken_in
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
-from mynode.sql.functions.backends import OpenIndexes
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import SystemContext
 from mynode.values.row_addresses import address_of
@@ -57,16 +58,12 @@ def _id_if_assigned(context: SystemContext) -> int | None:
 
 
 def _snapshot(context: SystemContext) -> str:
-    """Its `xmax` may be lower than PostgreSQL's, so a transaction that it calls visible is visible."""
     view, own = context.transaction.view, context.transaction.lasting_writes.taken_id
-    if (found := context.kept.get(key := (_snapshot, view.version))) is None:
-        found = (
-            OpenIndexes(view.version + 1, ())
-            if context.settings is None
-            else context.settings.backend.open_indexes(view.version)
+    if cluster_version(view) < 4:
+        raise FeatureNotSupportedError(
+            "snapshots are not supported until all nodes have been upgraded", hint="Finish the upgrade."
         )
-        context.kept[key] = found
-    end, *running = (max(FIRST_ID, id_of(index, view.get(ID_OFFSET))) for index in (found.end, *found.indexes))
+    end, *running = (id_of(index, view.get(ID_OFFSET)) for index in (view.version + 1, *taken_in(view)))
     return str(Snapshot(min((end, *running)), end, tuple(each for each in running if each != own)))
 
 

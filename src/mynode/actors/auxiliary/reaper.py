@@ -1,0 +1,84 @@
+"""reaper: ends the taken ids (`mvcc.taken_ids`) of transactions that are over without a commit."""
+
+from __future__ import annotations
+
+from typing import Final
+
+import structlog
+import trio
+
+from mynode.actors.plumbing.cluster_client import ANSWER_PATIENCE_S, ClusterClient
+from mynode.actors.plumbing.cluster_messages import FindOldest, Oldest
+from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.published import PublishedRaft
+from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
+from mynode.actors.protocol import WakeUp
+from mynode.base.errors import MyNodeError
+from mynode.base.ids import NodeId
+from mynode.machine.commands import EndIdsCommand
+from mynode.mvcc.taken_ids import taken_in
+from mynode.session.backends import Backends
+
+log = structlog.get_logger(__name__)
+
+INTERVAL_S: Final = 2.0
+SILENCE_S: Final = 10.0
+"""A node that has not answered the leader for so long loses its ids."""
+
+
+class ReaperActor:
+    """Each node ends those of its ids that no session holds, which after a crash means all of them. The leader also
+    ends those of silent nodes. A failed attempt is repeated in the next round.
+    """
+
+    def __init__(
+        self,
+        *,
+        inbox: Inbox[WakeUp],
+        backends: Backends,
+        access: StateAccess,
+        client: ClusterClient,
+        raft: PublishedRaft,
+    ) -> None:
+        self._inbox = inbox
+        self._backends = backends
+        self._access = access
+        self._client = client
+        self._raft = raft
+        self._lost: set[NodeId] = set()
+
+    async def run(self) -> None:
+        """Run the actor until it is cancelled."""
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(self._watch_others)
+            while True:
+                await self._end_abandoned()
+                with trio.move_on_after(INTERVAL_S):
+                    await self._inbox.drain()
+
+    async def _end_abandoned(self) -> None:
+        here, is_held = self._backends.node_id, self._backends.held_indexes()
+        taken = taken_in(self._access.newest_view).items()
+        ended = tuple(index for index, node in taken if node in self._lost or (node == here and not is_held(index)))
+        self._lost = set()
+        if ended:
+            try:
+                await self._access.propose(EndIdsCommand(ended), Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
+            except MyNodeError as error:
+                log.info("ids of transactions not ended yet", error=error.message)
+
+    async def _watch_others(self) -> None:
+        silent_since: dict[NodeId, float] = {}
+        while True:
+            await trio.sleep(INTERVAL_S)
+            holders = set(taken_in(self._access.newest_view).values()) if self._raft.leads else set()
+            now = trio.current_time()
+            silent = [node for node in sorted(holders - {self._backends.node_id}) if not await self._answers(node)]
+            silent_since = {node: silent_since.get(node, now) for node in silent}
+            self._lost = {node for node, since in silent_since.items() if now - since >= SILENCE_S}
+            if self._lost:
+                self._inbox.offer(WakeUp())
+
+    async def _answers(self, node: NodeId) -> bool:
+        is_member = node in self._raft.membership.members
+        return is_member and isinstance(await self._client.ask(node, FindOldest(0), ANSWER_PATIENCE_S), Oldest)
