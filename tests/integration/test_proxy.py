@@ -361,3 +361,26 @@ async def test_a_node_believes_only_what_it_has_sealed(nursery, autojump_clock):
         assert await error_of(session.id, "", move=Move(ticket)) is None
         assert await error_of(session.id, "SELECT 2 * random()", draws=draws) == "28000"
         assert await error_of(session.id, "SELECT random()", draws=draws) is None
+
+
+async def test_a_query_that_leaves_something_in_its_transaction_is_replayed(nursery, autojump_clock):
+    async with proxied(nursery, "SELECT lo_create(77), lo_create(78)", nodes=1) as it:
+        a = await it.connect()
+        assert await a(READ_COMMITTED, "SELECT lo_open(77, 393216)") == ["0"]
+        await it.harm("hang up", 1)
+        assert await a("SELECT lo_open(78, 393216)") == ["1"]
+        assert await a("SELECT lowrite(0, 'a')", "COMMIT", "SELECT lo_get(77), lo_get(78)") == [("\\x61", "\\x")]
+        await a(READ_COMMITTED, "SELECT pg_current_xact_id()")
+        await it.harm("hang up", 1)
+        assert await a("COMMIT") == "40001"
+
+
+async def test_a_session_that_cannot_move_stays_while_its_node_works(nursery, autojump_clock):
+    async with proxied(nursery, "CREATE USER ada") as it:
+        a, b = await it.at("leader", user="ada"), await it.at("leader")
+        await b("ALTER USER ada PASSWORD 'new'")
+        before = a.place
+        await it.cluster.nodes[before].transfer_leadership(None)
+        await trio.sleep(3)
+        assert (await a("SELECT 1"), a.place, b.place) == (["1"], before, await it.cluster.leader())
+        assert await b("SELECT count(*) FROM pg_stat_activity") == ["2"]

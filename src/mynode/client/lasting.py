@@ -118,6 +118,7 @@ class LastingSession:
     Attributes:
         node: where it is, or is trying to move.
         sequence: the last number that it has sent.
+        may_relocate: false once a node has refused its ticket, for example because the password has changed.
     """
 
     def __init__(
@@ -139,6 +140,7 @@ class LastingSession:
         self._pending: deque[_Pending] = deque()
         self._told_names: Names | None = None
         self._has_failed = self._has_arrived = self.is_closed = False
+        self.may_relocate = True
         self._moving: trio.CancelScope | None = None
         self._arrived: deque[StatementReply | MyNodeError] = deque()
         """While it moves, what the task has not taken."""
@@ -212,6 +214,14 @@ class LastingSession:
             self._leave(Leave(self.id))
             self._moving = trio.CancelScope()
             self._nodes.start(self._move_within, self._moving)
+
+    def relocate(self, node: Node) -> None:
+        """Try to go to this node while `is_idle`, and with nothing bound. The session stays if that fails."""
+        if self.link is not None and self.node is not None and (new := node.open_link) is not None:
+            self._moving, way_back = trio.CancelScope(), (self.node, self.link, self._told_names)
+            self.link.followers.pop(self.id, None)
+            self.node, self.link, self._told_names, self._has_arrived = node, None, None, False
+            self._nodes.start(self._relocate, self._moving, node, new, *way_back)
 
     # --- sending and receiving ----------------------------------------------------------------------------------------
 
@@ -331,10 +341,35 @@ class LastingSession:
 
     async def _move_within(self, scope: trio.CancelScope) -> None:
         with scope:
+            await trio.lowlevel.checkpoint_if_cancelled()  # A closed session must not appear on a node.
             try:
                 await self._find_node()
             except MyNodeError as error:
                 self._end(error)
+
+    async def _relocate(
+        self, scope: trio.CancelScope, node: Node, new: Link, home: Node, link: Link, names: Names | None
+    ) -> None:
+        with scope:
+            await trio.lowlevel.checkpoint_if_cancelled()
+            try:
+                arrival = await self._arrive(new)
+            except (_NodeFailed, MyNodeError) as error:
+                self._leave(Leave(self.id))
+                if isinstance(error, _NodeFailed):
+                    self._nodes.failed(node)
+                self.may_relocate, self._moving, self._told_names = isinstance(error, _NodeFailed), None, names
+                self.stay(home, link, self.sequence, 0)
+                self._send_waiting(link)
+                return
+            self._heard_at = link.heard_at
+            await self._go_on(new, arrival)  # There is nothing to replay, so this cannot fail.
+        link.post(Leave(self.id))
+
+    def _send_waiting(self, link: Link) -> None:
+        for each in list(self._pending) if self.link is link else ():
+            if not each.sent_as:
+                self._send(link, each)
 
     def _end(self, why: MyNodeError) -> None:
         if (move := self._next_move()).unanswered and move.may_commit:
@@ -387,6 +422,8 @@ class LastingSession:
         return self.journal.move(self._pending[0].sent_as, last.sent_as, last.floor, last.request.sql)
 
     async def _arrive(self, link: Link) -> StatementReply:
+        if not link.is_open:
+            raise _NodeFailed
         self.link = link
         link.follow(self.id, self)
         move = self._next_move()
@@ -436,9 +473,7 @@ class LastingSession:
         if first is not None and first.told is not None and first.failure is None:
             rest = await self._catch_up(link, first, first.told)
         self._moving, arrived, self._arrived = None, self._arrived, deque()
-        for each in list(self._pending):
-            if not each.sent_as:
-                self._send(link, each)
+        self._send_waiting(link)
         if not self._pending:
             self._troubled_since = inf
         for message in arrived if rest is None else (rest, *arrived):

@@ -91,7 +91,8 @@ class Upstream:
                 each
                 for each in self.connections
                 if each.rank is rank and each.session.node is not None and gains.get(each.session.node, 0) >= 2
-                if each.session.is_idle and not (each.session.journal.holdings.is_bound or each.client.cursors)
+                if each.session.is_idle and each.session.may_relocate
+                if not (each.session.journal.holdings.is_bound or each.client.cursors)
             )
             for each in list(islice(movable, min(MOVES_PER_LOOK, int(most) // 2))):
-                each.session.move()
+                each.session.relocate(best)

@@ -116,6 +116,7 @@ class Roaming:
         self._block: TransactionBlock | None = None
         self._modes: tuple[str, bool] | None = None
         self._has_locked = self._has_snapshot = False
+        self._impure_runs = 0
 
     # --- while a statement runs ---------------------------------------------------------------------------------------
 
@@ -181,15 +182,16 @@ class Roaming:
     def _of_transaction(self, data: Facts, block: TransactionBlock, completion: Completion | None) -> Trail | None:
         is_new, opening = block is not self._block, None
         if is_new:
-            self._modes, self._has_locked, self._has_snapshot = None, False, False
+            self._modes, self._has_locked, self._has_snapshot, self._impure_runs = None, False, False, 0
         if (modes := (block.isolation, block.is_read_only)) != self._modes and block.can_time_out:
             self._modes, opening = modes, self.seal.sealed(OPENING, self.ticket.session, Opening(block.now, *modes))
         if is_new:
             return Trail(opening=opening, replay=Replay.BEGINS)
         version, coordinator = 0, block.coordinator
+        is_pure, self._impure_runs = block.impure_runs == self._impure_runs, block.impure_runs
         if coordinator is not None and not self._locks_anything(data, block):
             takes_snapshots = coordinator.level is Level.READ_COMMITTED
-            if takes_snapshots and self._has_only_read(data, completion):
+            if takes_snapshots and is_pure and self._has_only_read(data, completion):
                 return _NEEDLESS
             if takes_snapshots or not self._has_snapshot:
                 version = coordinator.transaction.version
@@ -201,14 +203,14 @@ class Roaming:
 
     def _locks_anything(self, data: Facts, block: TransactionBlock) -> bool:
         self._has_locked = self._has_locked or (
-            (block.transaction is not None and bool(block.transaction.writes))
+            (block.transaction is not None and bool(block.transaction.writes or block.transaction.writes.taken_id))
             or data.advisory.since is not None
             or any(modes != ACCESS_SHARE for modes in data.locks.held.values())
         )
         return self._has_locked
 
     def _has_only_read(self, data: Facts, completion: Completion | None) -> bool:
-        """Whether the statement has left nothing behind in a transaction without writes and locks."""
+        """Whether a statement without an impure run is a query or a description that has left nothing behind."""
         is_query = completion is not None and completion.tag.startswith(("SELECT", "DESCRIBE"))
         return is_query and data.state is self._state and not (self.tape.recorded or data.cursors.by_name)
 

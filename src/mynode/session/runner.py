@@ -470,6 +470,7 @@ class Runner:
         if block is None:
             self._late_arguments = request.sequence, arguments
             return bare, statement
+        block.impure_runs += 1  # Its arguments may call anything.
         called = yield from locked((yield from self.opened(block)), statement, arguments)
         if self.data.advisory.is_used:  # The runs of the statement would forget these calls.
             self.data.settle_advisory_locks()

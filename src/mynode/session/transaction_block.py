@@ -47,6 +47,7 @@ class TransactionBlock:
         transaction: what the coordinator has read and written.
         status: whether it has failed.
         can_time_out: whether it has not timed out yet.
+        impure_runs: rises with each statement that is not a pure query, and so may leave something behind.
         has_snapshot: whether a statement has relied on its view. LOCK TABLE and SAVEPOINT do not.
         is_first_query: whether the running statement is the first of these.
         is_imported: whether its view comes from SET TRANSACTION SNAPSHOT.
@@ -67,6 +68,7 @@ class TransactionBlock:
         "deferral",
         "has_snapshot",
         "holds_view",
+        "impure_runs",
         "is_first_query",
         "is_imported",
         "is_read_only",
@@ -90,6 +92,7 @@ class TransactionBlock:
         self.deferral = Deferral()
         self.notices: tuple[Notice, ...] = ()
         self.holds_view = False
+        self.impure_runs = 0
         self._savepoints: list[tuple[str, Mark, int]] = []
         self._writable_savepoints = 0
         """How many savepoints there were when it became READ ONLY. That mode ends with any of them."""
@@ -152,6 +155,7 @@ class TransactionBlock:
         Returns the locks for which a query must wait first, if somebody may have said LOCK TABLE.
         """
         coordinator = self.coordinator
+        self.impure_runs += not prepared.is_pure
         if not prepared.is_read_only or coordinator is None:
             return None
         coordinator.has_queried(prepared.table_ids)
