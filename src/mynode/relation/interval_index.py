@@ -178,7 +178,7 @@ class IntervalEntries(IndexEntries):
         uncovered = gaps(united(part for each in periods.values() for part in each.parts).parts)
         if next(common(uncovered, period.parts), None) is not None:
             return False
-        transaction.rely_on(periods)
+        transaction.rely_on(list(periods))
         for key in periods:
             transaction.notes.need(key, FOR_SHARE)
         return True

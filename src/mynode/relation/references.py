@@ -281,9 +281,9 @@ class Reference:
             periods.setdefault(values[:-1], []).append(values[-1])
         overlaps = interval_index.OPERATORS["&&"]
         for row_key, row in _OfChildren(plain, self.child, self.parent).children(transaction, periods):
-            if (values := self.of_child(row)) is not None:
-                is_near = any(each == values[-1] or overlaps(each, values[-1]) for each in periods[values[:-1]])
-                if is_near and not self.has_parent(transaction, values):
+            if (own := self.of_child(row)) is not None:
+                is_near = any(each == own[-1] or overlaps(each, own[-1]) for each in periods[own[:-1]])
+                if is_near and not self.has_parent(transaction, own):
                     yield row_key, row
 
     def _scanned(self, transaction: Transaction, wanted: frozenset[Row]) -> Iterator[tuple[bytes, Row]]:

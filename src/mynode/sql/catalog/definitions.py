@@ -194,8 +194,8 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
                 if action is not ReferentialAction.NO_ACTION:
                     text += f" ON {event} {action.value}"
             if foreign.set_on_delete:
-                names = (quoted(table.columns[foreign.columns[each]].name) for each in foreign.set_on_delete)
-                text += f" ({', '.join(names)})"
+                cleared = (quoted(table.columns[foreign.columns[each]].name) for each in foreign.set_on_delete)
+                text += f" ({', '.join(cleared)})"
             return text + _modes(foreign) + _validity(foreign)
 
 

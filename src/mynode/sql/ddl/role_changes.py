@@ -206,7 +206,7 @@ class _RoleChange:
 
     def grant(self, statement: ast.GrantRole) -> Completion:
         memberships, options = self.memberships, dict(statement.options)
-        named = statement.grantor and self._named(statement.grantor)
+        named = None if statement.grantor is None else self._named(statement.grantor)
         members = list(map(self._named, statement.members))
         for role in map(self._named, statement.roles):
             grantor = memberships.grantor(role, named, revokes=statement.revokes)

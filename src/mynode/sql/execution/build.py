@@ -148,7 +148,7 @@ class Builder(QueryBuilder):
         if not statement.row_by_row:
             return merge.in_batches(source, clauses, [self._change(each, in_merge=True) for each in statement.changes])
         written = (self._guards(each, plan.Moment.WRITTEN).get(plan.Moment.WRITTEN) for each in node.changes)
-        returning = node.returning and self._returned(node.returning, (*node.written, *columns), None)
+        returning = None if node.returning is None else self._returned(node.returning, (*node.written, *columns), None)
         return merge.row_by_row(
             source, clauses, self._writers(node), next(filter(None, written), None), returning, is_alone=is_alone
         )

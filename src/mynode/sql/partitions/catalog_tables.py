@@ -87,7 +87,7 @@ def _indexes(objects: CatalogObjects) -> _Changes:
 def _constraints(objects: CatalogObjects) -> _Changes:
     changes: _Changes = {}
     for root in forest(objects.catalog).values():
-        checks = {each.name for each in (*root.table.checks, *root.table.not_nulls().values())}
+        checks = {each.name for each in root.table.checks} | {each.name for each in root.table.not_nulls().values()}
         names = set(root.table.constraint_names())
         for node in root.children:
             for above, own in links(node).items():

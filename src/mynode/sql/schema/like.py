@@ -11,7 +11,7 @@ from dataclasses import replace
 from mynode.base.invariant import unreachable
 from mynode.relation.constraint_names import default_names
 from mynode.relation.roles import SELECT
-from mynode.relation.schema import NO_ID, Column, Identity, Index, Sequence, Table, new_table
+from mynode.relation.schema import NO_ID, Check, Column, Identity, Index, NotNull, Sequence, Table, new_table
 from mynode.sql.binding.index_expressions import column_names
 from mynode.sql.binding.names import TableNames, full_type_name, stored_name
 from mynode.sql.catalog.definitions import default_of
@@ -43,7 +43,8 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
             of_columns = {column.name: column.comment for column in source.columns}
             columns = (replace(each, comment=of_columns.get(each.name, each.comment)) for each in table.columns)
             table = replace(table, columns=tuple(columns))
-            for each in (*source.checks, *source.not_nulls().values()):
+            constraints: tuple[Check | NotNull, ...] = (*source.checks, *source.not_nulls().values())
+            for each in constraints:
                 if each.comment is not None and (own := table.row_constraint(each.name)) is not None:
                     table = table.with_constraint(each.name, replace(own, comment=each.comment))
     return table

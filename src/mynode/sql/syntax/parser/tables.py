@@ -241,7 +241,7 @@ def _parse_key_or_check(cursor: Cursor, name: str | None, column: ast.Identifier
     if cursor.accept("CHECK"):
         condition, modes = parse_parenthesized(cursor), parse_modes(cursor, "CHECK", OF_CHECK, of_column=of_column)
         flags = bool(modes.not_valid), modes.is_enforced is not False, bool(modes.no_inherit)
-        return ast.Check(name, condition, column and column.name, position, *flags)
+        return ast.Check(name, condition, None if column is None else column.name, position, *flags)
     is_primary = cursor.accept_words("PRIMARY", "KEY")
     if not (is_primary or cursor.accept("UNIQUE")):
         return None
