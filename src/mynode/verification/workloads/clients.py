@@ -27,7 +27,8 @@ from mynode.verification.workloads.pauses import Pauses
 from mynode.verification.workloads.postgres import Connect, PostgresDatabase
 from mynode.verification.workloads.sessions import Sessions
 
-BY_NAME: Final = {kind.name: kind for kind in (*WORKLOADS, *LOCK_WORKLOADS, Reshuffles, Sessions)}
+_ALL: Final[Sequence[type[Workload]]] = (*WORKLOADS, *LOCK_WORKLOADS, Reshuffles, Sessions)
+BY_NAME: Final = {kind.name: kind for kind in _ALL}
 _TIMEOUTS_S: Final = (0.1, 0.5, 2.0, 5.0)
 _CALM_TIMEOUT_S: Final = 2.2 * LONGEST_CALM_WAIT_S
 """A client's `statement_timeout` is half of this."""
