@@ -16,6 +16,7 @@ from mynode.base.errors import ConnectionFailedError, DataDirectoryError, Shutti
 from mynode.node import STOP_TIMEOUT_S, Node, Surroundings, Timing, open_files
 from mynode.observability.logging import log_warnings_only
 from mynode.session.api import SessionRequest, StatementReply
+from mynode.session.relay import RelayRequest
 from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE
 
 IDENTITY: Final = NodeIdentity(cluster_id="embedded", node_id=1)
@@ -28,8 +29,8 @@ class EmbeddedStream:
     def __init__(self, connection: FrontConnection) -> None:
         self._connection = connection
 
-    async def send(self, requests: Sequence[SessionRequest]) -> None:
-        self._connection.submit(requests)
+    async def send(self, requests: Sequence[RelayRequest]) -> None:
+        self._connection.submit([each for each in requests if isinstance(each, SessionRequest)])
         await trio.lowlevel.checkpoint()
 
     async def receive(self) -> Sequence[StatementReply]:

@@ -384,3 +384,14 @@ async def test_a_session_that_cannot_move_stays_while_its_node_works(nursery, au
         await trio.sleep(3)
         assert (await a("SELECT 1"), a.place, b.place) == (["1"], before, await it.cluster.leader())
         assert await b("SELECT count(*) FROM pg_stat_activity") == ["2"]
+
+
+async def test_a_session_does_not_go_on_in_another_database_of_the_same_name(nursery, autojump_clock):
+    async with proxied(nursery, "CREATE DATABASE d", "CREATE DATABASE e") as it:
+        a, b = await it.at("followers", database="d"), await it.at("leader")
+        await b("ALTER DATABASE d SET lock_timeout = 1", "COMMENT ON DATABASE d IS 'the same'")
+        await (await it.harm("kill", a.place))()
+        assert await a("BEGIN", "SELECT current_database()") == ["d"]
+        await it.harm("freeze", a.place)
+        assert await b("ALTER DATABASE d RENAME TO old", "ALTER DATABASE e RENAME TO d") == []
+        assert await a.answer() == "3D000"

@@ -396,9 +396,9 @@ class LastingSession:
                         await trio.sleep(retry.backoff_s(self._random))
                     tried.add(node.index)
                     self.node = node
-                    if (link := await _relay_to(node)) is None:
+                    if (relay := await _relay_to(node)) is None:
                         continue
-                    reply = await self._arrive(link)
+                    link, reply = relay, await self._arrive(relay)
                 if trio.current_time() >= deadline:
                     raise AdvisoryLocksLostError("no node has confirmed the session's advisory locks in time")
                 return await self._go_on(link, reply)

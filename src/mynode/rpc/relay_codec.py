@@ -211,10 +211,11 @@ def _unpack(data: bytes) -> Any:
 def _type(data: bytes) -> SqlType:
     if isinstance(found := _unpack(data), int):
         return type_of_oid(found) or UNKNOWN
-    given = dict(zip(_TYPE_FIELDS, found, strict=False))
+    given: dict[str, Any] = dict(zip(_TYPE_FIELDS, found, strict=False))
     collation, domain = given["collation"], given["domain"]
     given |= {"collation": collation and Collating(*collation), "domain": domain and Domain(*domain)}
-    return SqlType(**given | {"category": Category(given["category"])})
+    given["category"] = Category(given["category"])
+    return SqlType(**given)
 
 
 @lru_cache(PLAN_CACHE_ENTRIES)
@@ -287,13 +288,14 @@ class ClientCodec:
 
     def _statement(self, each: StatementRequest) -> _Statement:
         is_plain = not each.more and _PLAIN.issuperset(map(type, each.parameters))
+        plain: tuple[Any, ...] = each.parameters if is_plain else ()
         rows = b"" if is_plain else pack((each.parameters, *each.more))
         unusual = (rows, each.is_retry, each.state, each.declared, each.at_start, each.is_bulk, each.draws, each.move)
         return _Statement(
             each.session_id,
             each.sequence,
             each.sql,
-            each.parameters if is_plain else (),
+            plain,
             each.timeout_ms,
             each.floor,
             each.transaction,
@@ -304,6 +306,9 @@ class ClientCodec:
             None if unusual == _USUAL else _Unusual(*unusual),
         )
 
+    def _prepared(self, it: Prepared) -> tuple[str, str, tuple[int, ...], bool, bytes]:
+        return it.whole, it.text, it.oids, it.is_from_sql, self._columns.packed(it.columns)
+
     def _other(self, request: RelayRequest) -> object:
         match request:
             case CancelRequest(session_id, sequence):
@@ -311,10 +316,7 @@ class ClientCodec:
             case CloseRequest(session_id):
                 return _Close(session_id)
             case NamesUpdate(session_id, statements, portals, binds, copy):
-                packed = [
-                    (name, it and (it.whole, it.text, it.oids, it.is_from_sql, self._columns.packed(it.columns)))
-                    for name, it in statements.items()
-                ]
+                packed = [(name, None if it is None else self._prepared(it)) for name, it in statements.items()]
                 return _Names(session_id, packed, list(portals.items()), binds, copy)
         return request
 
@@ -350,7 +352,7 @@ def _reply(sent: _Reply) -> StatementReply:
 
 def _other_reply(sent: Any) -> RelayReply:
     if isinstance(sent, _Context):
-        added = tuple(Added(*texts, _unpack(types), _columns(columns)) for *texts, types, columns in sent.added)
+        added = tuple(Added(*each[:3], _unpack(each[3]), _columns(each[4])) for each in sent.added)
         known = sent.session_id, sent.reported, sent.is_superuser, sent.cursors
         return Context(*known, added, sent.deallocated, sent.closed)
     reply: RelayReply = sent
@@ -425,7 +427,7 @@ class NodeCodec:
             self._packer = self._new_packer()
         completion = reply.completion
         if completion is not None and completion.notices and not self._is_for_proxy:
-            completion = replace(completion, notices=tuple(Notice(*each.packed()) for each in completion.notices))
+            completion = replace(completion, notices=tuple(map(_without_hint, completion.notices)))
         return _Reply(
             reply.session_id,
             reply.sequence,
@@ -441,6 +443,11 @@ class NodeCodec:
             reply.is_of_write,
             reply.trail,
         )
+
+
+def _without_hint(notice: Notice) -> Notice:
+    """MyNode's own clients find the hint in the detail."""
+    return replace(notice, detail=notice.packed()[3], hint=None)
 
 
 def _other_item(reply: RelayReply) -> object:

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Container, Iterable, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
 from dataclasses import dataclass
 from enum import IntEnum
 from typing import Final, Protocol, TypeAlias
@@ -216,7 +216,7 @@ class ClientState:
     is_own: bool = False
     secret: int | None = None
     names: ProtocolNames | None = None
-    cursors: Container[str] = ()
+    cursors: Collection[str] = ()
     copy: CopyProgress | None = None
     command: str = ""
     is_cancelled: bool = False

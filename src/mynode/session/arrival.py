@@ -30,11 +30,13 @@ from mynode.base.errors import (
     ProtocolViolationError,
 )
 from mynode.base.ids import SessionId
-from mynode.base.sql_errors import PartlyCommittedError
+from mynode.base.sql_errors import InvalidCatalogNameError, PartlyCommittedError
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed, Conflicted, Refused, outcome_key, stored_outcome
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
+from mynode.relation.database_names import FIRST_NAME
+from mynode.relation.keys import database_key
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.admission import admit
 from mynode.session.api import Completion, Move, StatementRequest
@@ -141,6 +143,11 @@ def _let_in(runner: Runner, engine: SqlEngine, roaming: Roaming, view: ReadView)
     data.told_state = data.state
     data.own_names = ticket.own_names
     if ticket.database:
+        key = database_key(ticket.database)
+        if ticket.database != FIRST_NAME and view.newest_exceeds(key, key + b"\0", ticket.entered_at):
+            raise InvalidCatalogNameError(
+                f'database "{ticket.database}" was dropped or renamed while the session moved'
+            )
         admit(data.backend, catalog, ticket.user, ticket.database, runner.now())
         data.needs_defaults = False
 

@@ -116,13 +116,17 @@ class Roaming:
         self._block: TransactionBlock | None = None
         self._modes: tuple[str, bool] | None = None
         self._has_locked = self._has_snapshot = False
-        self._impure_runs = 0
+        self._impure_runs, self._entered_at = 0, ticket.entered_at
 
     # --- while a statement runs ---------------------------------------------------------------------------------------
 
     def clock(self) -> datetime:
         """The wall clock, as the statement reads it."""
         return self.tape.value("clock", self._now)
+
+    def enter(self, version: Version) -> None:
+        """The session has entered its database, at this version."""
+        self._entered_at, self._state = version, None
 
     def next_schema(self) -> str:
         """The name of its next temporary schema. A later node can tell it, even if the client was not told."""
@@ -223,6 +227,7 @@ class Roaming:
             self.ticket,
             node=data.node_id,
             database=data.backend.database,
+            entered_at=self._entered_at,
             committed=pending if block is None else _transactional(block.settings, before),
             pending=pending,
             initial=dict(settings.initial),

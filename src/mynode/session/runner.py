@@ -188,6 +188,8 @@ class Runner:
         if (name := admit(data.backend, catalog, data.user, database, self.now())) != data.database:
             data.use(data.state.settings.set(DATABASE, None if name == FIRST_NAME else name))
         data.take_defaults(view, catalog)
+        if data.roaming is not None:
+            data.roaming.enter(view.version)
 
     def snapshot(self) -> Steps[ReadView]:
         """The view on which a statement begins."""
@@ -531,7 +533,7 @@ class Runner:
 
         def emit_part() -> Emit:
             nonlocal roaming
-            trail, roaming = roaming and roaming.trail_of_part(self.data, version), None
+            trail, roaming = None if roaming is None else roaming.trail_of_part(self.data, version), None
             return Emit(part(columns, held, trail=trail))
 
         while True:

@@ -13,7 +13,7 @@ import hmac
 from collections.abc import Mapping
 from datetime import UTC, datetime
 from hashlib import blake2b
-from typing import Final
+from typing import Any, Final
 
 import msgspec
 
@@ -50,6 +50,7 @@ class Ticket(Frozen):
         credential: see `Seal.credential`. Empty if the ticket is valid only over a stream of the same user.
         node: the node that has issued it; 0 if the session has not begun.
         database: the database that the session has entered; empty if it still has to.
+        entered_at: a version at which that name has meant its database.
         committed: the state outside the open transaction.
         pending: the state if the open transaction commits.
         own_names: the application's settings that were ever set.
@@ -63,6 +64,7 @@ class Ticket(Frozen):
     credential: bytes
     node: NodeId = 0
     database: str = ""
+    entered_at: Version = 0
     committed: Transactional = Transactional()
     pending: Transactional = Transactional()
     initial: Mapping[str, str] = {}
@@ -85,7 +87,7 @@ class Draws(Frozen):
     """The `Tape` of a statement, and the version that it has read if its replay must read the same."""
 
     version: Version
-    recorded: list[tuple[object, list[object]]]
+    recorded: list[tuple[Any, list[Any]]]
 
 
 class Seal:

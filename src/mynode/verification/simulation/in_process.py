@@ -228,16 +228,15 @@ class _ClientStream(Frozen):
     connection: FrontConnection
     lost: trio.Event
 
-    async def send(self, requests: Sequence[SessionRequest]) -> None:
+    async def send(self, requests: Sequence[RelayRequest]) -> None:
         """Send requests. Cancel and close requests are sometimes dropped: they only save the node work."""
+        sent = [each for each in requests if isinstance(each, SessionRequest)]
         await trio.sleep(LATENCY_S)
         cluster = self.transport.cluster
         if cluster.network.recorder is not None:
-            cluster.network.recorder.requests(self.transport.node_id, requests)
+            cluster.network.recorder.requests(self.transport.node_id, sent)
         await cluster.network.wait_while_paused(self.transport.node_id)
-        self.connection.submit(
-            [each for each in requests if type(each) is StatementRequest or not cluster.loses_control()]
-        )
+        self.connection.submit([each for each in sent if type(each) is StatementRequest or not cluster.loses_control()])
         cluster.hang_up_by_chance(self.transport.node_id)
 
     async def receive(self) -> Sequence[StatementReply | KnownMembers]:
