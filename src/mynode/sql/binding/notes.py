@@ -38,13 +38,14 @@ class Notes:
         members: for each column of FROM that can change, its key in `ast.Known`, and what a query that uses it needs.
         found: the user-defined operators that it names without their schemas.
         has_versions: it has the OLD and NEW of a trigger.
+        retired: the values of the columns that system tables no longer have; see `planning.retired_columns`.
         routines: the user-defined functions that it calls, by the `id()` of the call.
         keys: the oids of the tables whose primary keys let GROUP BY select their other columns.
     """
 
     __slots__ = (
         "_bound", "_casts", "_join_columns", "_kept", "_meanings", "_results", "_sources", "_twins",
-        "columns", "found", "has_versions", "keys", "members", "routines", "rows",
+        "columns", "found", "has_versions", "keys", "members", "retired", "routines", "rows",
     )  # fmt: skip
 
     def __init__(self) -> None:
@@ -61,6 +62,7 @@ class Notes:
         self.found: list[Routine] = []
         self.has_versions = False
         self.keys: set[int] = set()
+        self.retired: dict[PlanColumn, Expression] = {}
         self.routines: dict[int, Routine] = {}
         self.rows: dict[int, Expression] = {}
 

@@ -146,6 +146,8 @@ class QueryPrinter(ExpressionPrinter):
     def _column_text(self, value: Expression | None) -> str | None:
         if not isinstance(value, (ColumnValue, OuterValue)) or value.column not in self._columns:
             return None
+        if (today := self.notes.retired.get(value.column)) is not None:
+            return self._column_text(today) or f"NULL::{type_text(today.type)}"
         names = self._columns[value.column]
         if not names[0] and value.column in self._ambiguous:
             return self._merged_text(value.column)
@@ -449,7 +451,7 @@ class QueryPrinter(ExpressionPrinter):
             return self._joins(reference)
         alias, names = self._aliases[id(reference)], self._names[id(reference)]
         lists_columns = bool(reference.columns) or any(column.name != name for column, name in names.items())
-        columns = [quote_identifier(name) for name in names.values()]
+        columns = [quote_identifier(name) for column, name in names.items() if column not in self.notes.retired]
         if isinstance(reference, ast.JoinedTables):
             with self._inside(reference):
                 lists_columns = bool(reference.columns) or names != dict(self._visible(replace(reference, alias=None)))

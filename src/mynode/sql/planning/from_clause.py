@@ -67,6 +67,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
+from mynode.sql.planning import retired_columns
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
 from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, record_of, with_whole_parts
@@ -281,8 +282,9 @@ class FromPlanner:
         if rows is not None:
             note_meaning(reference.table, system := system_tables()[rows.name])
             full_name = qualified(system.schema, system.name)
-            source = Source(name, called(rows.columns, name, ()), oid=system.oid, qualified=full_name)
-            return Rows(rows, Scope((as_named(source, reference),)))
+            shown = retired_columns.with_retired(rows, rows.name, reference.known, self._ids)
+            source = Source(name, called(shown.columns, name, ()), oid=system.oid, qualified=full_name)
+            return Rows(shown, Scope((as_named(source, reference),)))
         sequence = self._tables.sequence(reference.table)
         if sequence is not None:
             note_meaning(reference.table, sequence)
