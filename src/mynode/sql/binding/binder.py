@@ -390,6 +390,8 @@ class Binder:
             return self._spelled_out(node, function_call("current_user", (), node.position))
         if found is None and node.table is None:
             found = self._whole_row(node.column, node.position)
+        if found is None and node.table is None and node.column == "system_user":  # Not reserved, unlike in PostgreSQL.
+            return self._spelled_out(node, function_call(node.column, (), node.position))
         if found is None and node.table is not None and self._is_function_of_row(node.table, node.column):
             row = ast.WholeRow(node.table, node.position)
             return self._spelled_out(node, ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
