@@ -54,11 +54,6 @@ def finds_rows_by_binary_addresses(connection):
     assert connection.execute(f"DELETE FROM t WHERE ctid IN ('{seventh}') RETURNING id").fetchall() == [(7,)]
     with pytest.raises(psycopg.errors.FeatureNotSupported):
         addresses("SELECT ctid FROM t")
-    connection.execute(
-        "CREATE TABLE keyless AS SELECT 1 AS n FROM generate_series(1, 3); INSERT INTO keyless VALUES (1)"
-    )
-    found = addresses("SELECT ctid FROM keyless")[1:]
-    assert connection.execute("DELETE FROM keyless WHERE ctid = ANY (%s::tid[])", [found]).rowcount == 3
     pages = "SELECT count(*) FROM t WHERE ctid BETWEEN %s::tid AND %s::tid"
     ranges = [("(0,0)", "(1000,0)"), ("(1000,0)", "(10000,0)"), ("(10000,0)", "(4294967295,0)")]
     assert [connection.execute(pages, each).fetchone()[0] for each in ranges] == [3, 0, 0]

@@ -56,6 +56,16 @@ async def test_a_statement_follows_its_rows_and_no_others(nursery, autojump_cloc
             assert await c("COMMIT") == []
 
 
+async def test_versions_with_one_address_are_not_confused(nursery, autojump_clock, monkeypatch):
+    monkeypatch.setattr("mynode.values.row_addresses._VERSIONS", 1)
+    async with users(nursery, *TABLES, *ROWS_OF_T) as (_, (_a, b, c)):
+        claim = "UPDATE t SET n = 1 WHERE ctid = (SELECT ctid FROM t WHERE n = 0 ORDER BY id LIMIT 1) RETURNING id"
+        assert await b("BEGIN", claim) == [1]
+        waiting = await c.waits("BEGIN", claim)
+        await b("COMMIT")
+        assert await waiting.result() == "40001"
+
+
 async def test_a_row_is_followed_through_several_commits_and_partitions(nursery, autojump_clock):
     tables = (
         "CREATE TABLE p (id INTEGER, name TEXT) PARTITION BY RANGE (id)",

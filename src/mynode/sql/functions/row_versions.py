@@ -9,7 +9,7 @@ from __future__ import annotations
 from functools import partial
 from typing import Final, NoReturn
 
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, SerializationFailureError
 from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS
 from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
@@ -76,7 +76,14 @@ def _xmin(is_locked: bool, context: SystemContext, key: bytes) -> int:
 def _address(is_locked: bool, context: SystemContext, key: bytes) -> str:
     catalog = context.unrecorded_catalog()
     is_in_partition = catalog.has_partitions and key[:ROW_PREFIX_BYTES] in _prefixes_of_partitions(catalog)
-    return address_of(key, _xmin(is_locked, context, key), is_in_partition=is_in_partition)
+    address = address_of(key, xmin := _xmin(is_locked, context, key), is_in_partition=is_in_partition)
+    if is_locked and (recheck := context.transaction.notes.recheck) and recheck.snapshot.get(key) is not None:
+        earlier = _xmin(False, context, key)  # An address may have too few bits to tell the two versions apart.
+        if earlier != xmin and address_of(key, earlier, is_in_partition=is_in_partition) == address:
+            raise SerializationFailureError(
+                "could not serialize access due to concurrent update", hint="Run the transaction again."
+            )
+    return address
 
 
 def _prefixes_of_partitions(catalog: Catalog) -> set[bytes]:
