@@ -176,3 +176,14 @@ async def test_a_failed_copy_goes_on_with_a_new_snapshot(server: SourceServer, n
     code, said = await run_mynode("import", old, node)
     assert (code, said.count("was copied before")) == (0, 1), said
     assert run(f"postgresql://mynode@{node}/again", CONTENTS) == run(old, CONTENTS)
+
+
+async def test_a_table_whose_updates_would_fail_is_not_published(server: SourceServer, node: str) -> None:
+    run(server.url(), "CREATE DATABASE generated")
+    twice = "a int, b int GENERATED ALWAYS AS (a * 2) STORED"
+    tables = {"in_key": ", PRIMARY KEY (b)", "keyless": "", "fine": ", PRIMARY KEY (a)", "whole": ", PRIMARY KEY (a)"}
+    run(old := server.url("generated"), *(f"CREATE TABLE {name} ({twice}{key})" for name, key in tables.items()))
+    run(old, "ALTER TABLE whole REPLICA IDENTITY FULL")
+    code, said = await run_mynode("import", old, node, "--follow")
+    assert (code, re.findall(r'the table "public"."(\w+)"', said)) == (1, ["in_key", "keyless", "whole"]), said
+    assert run(old, LEFT_BEHIND) == [("whole",)]

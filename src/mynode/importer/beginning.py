@@ -93,7 +93,7 @@ def _load(options: ImportOptions, dump: Dump, source: Connection, target: Connec
     with target.transaction():
         if options.follows:
             trial.check(following.probe(options, source, name), "--follow")
-            trial.refusals += following.obstacles(source)
+            trial.refusals += following.obstacles(source, tables)
         if trial.refusals:
             _refuse(trial.refusals)
         trial.run((*roles.statements(), *dump.objects))

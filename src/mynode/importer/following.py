@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import time
+from collections.abc import Iterable
 from typing import Final, NamedTuple
 
 import psycopg
@@ -10,10 +11,10 @@ from psycopg.conninfo import make_conninfo
 
 from mynode.base.errors import OperationRefusedError
 from mynode.importer.options import ImportOptions
-from mynode.importer.record import Record
+from mynode.importer.record import Record, SourceTable
 from mynode.importer.servers import Connection, column, say, value
 from mynode.relation.pgoutput import read_lsn
-from mynode.sql.syntax.keywords import string_literal
+from mynode.sql.syntax.keywords import always_quoted, string_literal
 
 POLL_S: Final = 0.05
 REPORT_S: Final = 10.0
@@ -22,6 +23,16 @@ _QUIET_S: Final = 0.3
 """The source counts as idle if nothing was written for so long."""
 _LOCK_TIMEOUT: Final = "500ms"
 """The application's statements queue behind an ALTER TABLE that waits, so it gives up soon, and tries again."""
+
+_WITH_GENERATED: Final = (
+    "SELECT nspname, relname, bool_or(indrelid IS NOT NULL), relreplident = 'f' FROM pg_class c "
+    "JOIN pg_namespace n ON n.oid = relnamespace JOIN pg_attribute ON attrelid = c.oid LEFT JOIN pg_index "
+    "ON indrelid = c.oid AND attnum = ANY (indkey) "
+    "AND CASE relreplident WHEN 'd' THEN indisprimary WHEN 'i' THEN indisreplident END "
+    "WHERE relkind = 'r' AND relpersistence = 'p' AND attgenerated <> '' AND NOT attisdropped "
+    "GROUP BY nspname, relname, relreplident ORDER BY 1, 2"
+)
+"""From PostgreSQL 18 on, publishing such a table makes its updates fail. Before, its changes lack a part of the key."""
 
 
 class State(NamedTuple):
@@ -39,7 +50,7 @@ def probe(options: ImportOptions, source: Connection, name: str) -> str:
     return f"{_create(options, source, name)} WITH (slot_name = NONE, create_slot = false, enabled = false)"
 
 
-def obstacles(source: Connection) -> list[str]:
+def obstacles(source: Connection, tables: Iterable[SourceTable]) -> list[str]:
     """Why the source cannot publish its tables."""
     found = []
     if (level := value(source, "SHOW wal_level")) != "logical":
@@ -53,6 +64,14 @@ def obstacles(source: Connection) -> list[str]:
         found.append(f"the tables {', '.join(foreign)}\n      Only their owner or a superuser can publish them.")
     if not value(source, "SELECT has_database_privilege(current_database(), 'CREATE')"):
         found.append("CREATE PUBLICATION\n      It needs the privilege CREATE on the database.")
+    whole = {table.name for table in tables if table.lacks_identity}
+    for schema, table, is_in_key, is_whole in source.execute(_WITH_GENERATED):
+        name = f"{always_quoted(schema)}.{always_quoted(table)}"
+        if is_in_key or (source.info.server_version >= 180_000 and (is_whole or name in whole)):
+            found.append(
+                f"the table {name}\n      Its replica identity would have a generated column, which is not published. "
+                "Give it a primary key or a REPLICA IDENTITY index without one."
+            )
     return found
 
 

@@ -166,8 +166,8 @@ class Worker:
     # --- first copies -------------------------------------------------------------------------------------------------
 
     async def _copy_tables(self, session: OwnSession) -> None:
-        view, own = self._newest.value, self._own
-        oids = {member.oid for member in own.tables if start_of(view, own, member) is None}
+        own = self._own
+        oids = {member.oid for member in own.tables if start_of(self._newest.value, own, member) is None}
         waiting = {(each.schema, each.name): each.oid for each in self._catalog().tables.values() if each.oid in oids}
         if not waiting:
             return

@@ -154,7 +154,9 @@ class Applier:
         return self._owner.name
 
     def _acting_as(self, role: str) -> AbstractContextManager[None]:
-        return as_before(identity()._replace(role=role, restriction=_RESTRICTED), self._context)
+        """The session is the superuser's, so other roles' triggers must leave nothing behind in it."""
+        restriction = None if self._catalog.roles[role].is_superuser else _RESTRICTED
+        return as_before(identity()._replace(role=role, restriction=restriction), self._context)
 
 
 def _by_table(changes: list[_Aimed]) -> list[_Aimed]:
