@@ -33,7 +33,7 @@ def test_the_tour(mynode_database: str, capsys: pytest.CaptureFixture[str]) -> N
         assert (code, printed.split()) == (0, shown.split())
     for program in programs:
         names = {}
-        exec(re.sub(r"(localhost|127\.0\.0\.1):960\d", mynode_database, program), names)
+        exec(re.sub(r"(localhost|127\.0\.0\.1):(960\d|9599)", mynode_database, program), names)
         names["connection"].close()
         assert capsys.readouterr().out == program.rpartition("  # ")[2]
 
