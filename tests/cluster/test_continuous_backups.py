@@ -13,6 +13,7 @@ from trio_util import periodic
 
 import mynode.trio
 from mynode.backup.continuous.stores import open_store
+from mynode.base.disk import durable
 from mynode.base.errors import ConfigError, StoreError
 from tests.cluster.test_backups import addresses, id_of
 from tests.support import object_store as s3
@@ -69,6 +70,27 @@ def test_a_bucket_on_a_bad_day(relay):
             store.swap("manifest", b"first", b"second")
         assert "if-match" in relay.requests[-1][2]
     assert store.get("manifest") == b"first"
+    relay.fault = lambda _: (400, "InvalidToken</Code><Message>bad</Message><Token-0>sesame</Token-0><Code>")
+    with pytest.raises(StoreError, match=r"/manifest - .*InvalidToken.*bad</Message>$"):
+        store.get("manifest")
+
+
+@pytest.mark.parametrize(
+    ("name", "value"),
+    [("AWS_ACCESS_KEY_ID", "tester\n"), ("AWS_ENDPOINT_URL", "127.0.0.1:{}"), ("AWS_CONDITIONAL_PUT", "disabled")],
+)
+def test_a_mistake_in_the_environment_does_not_end_the_node(relay, monkeypatch, name, value):
+    monkeypatch.setenv(name, value.format(relay.server_port))
+    with pytest.raises(StoreError):
+        open_store("s3://acme-backups/mistake").swap("manifest", None, b"first")
+
+
+def test_a_sweep_does_not_see_the_file_that_is_being_written(tmp_path, monkeypatch):
+    store, seen = open_store(tmp_path.as_uri()), set()
+    store.put("data/1", b"")
+    monkeypatch.setattr(durable, "sync_path", lambda _: seen.update(store.names()))
+    store.put("data/2", b"")
+    assert seen == {"data/1", "data/2"}
 
 
 @pytest.mark.parametrize("url", ["/backups", "file://backups", "s3://ada:secret@bucket", "ftp://host/backups"])

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import fcntl
+import re
 import secrets
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -20,6 +21,8 @@ from mynode.base.errors import ConfigError, StoreError
 
 DATA: Final = "data"
 """The folder of all files but the manifest."""
+_OF_ONE_REQUEST: Final = re.compile(r" in [\d.]+[nµm]?s\b|(?<=</Message>).*")
+"""Its duration and the details of its answer, in which S3 may repeat a session token."""
 
 
 class Store(Protocol):
@@ -71,6 +74,8 @@ class Directory:
     def __init__(self, url: str) -> None:
         self.url = url.rstrip("/")
         self._path = Path(url2pathname(url, require_scheme=True))
+        self._drafts: set[Path] = set()
+        """Those that other threads are writing."""
 
     @contextmanager
     def _explained(self) -> Iterator[None]:
@@ -108,18 +113,20 @@ class Directory:
         """A synced file. It is named like one of generation 0, so a sweep removes what a crash has left."""
         durable.make_directory(self._path / DATA, 0o700)
         draft = self._path / DATA / f"0-{secrets.token_hex(8)}-0"
+        self._drafts.add(draft)
         try:
             draft.touch(0o600)
             draft.write_bytes(content)
             durable.sync_path(draft)
             yield draft
         finally:
+            self._drafts.remove(draft)
             draft.unlink(missing_ok=True)
 
     def names(self) -> list[str]:
         """See `Store`."""
         with self._explained():
-            return [f"{DATA}/{path.name}" for path in (self._path / DATA).iterdir()]
+            return [f"{DATA}/{path.name}" for path in (self._path / DATA).iterdir() if path not in self._drafts]
 
     def delete(self, names: Sequence[str]) -> None:
         """See `Store`."""
@@ -149,8 +156,15 @@ class Bucket:
     def _explained(self) -> Iterator[None]:
         try:
             yield
-        except (BaseError, OSError) as error:
+        except (BaseError, OSError, NotImplementedError, ValueError) as error:
             raise StoreError(f"cannot use {self.url}: {_first_line(error)}") from error
+        except BaseException as error:
+            if type(error).__name__ != "PanicException":  # The class of Rust's panics cannot be imported.
+                raise
+            raise StoreError(
+                f"cannot make a request to {self.url}: {_first_line(error)}",
+                hint="AWS_ENDPOINT_URL must begin with https:// or http://. No AWS_ variable may have a line break.",
+            ) from error
 
     def get(self, name: str) -> bytes | None:
         """See `Store`."""
@@ -189,5 +203,6 @@ class Bucket:
             obstore.delete(self._store, list(names))
 
 
-def _first_line(error: Exception) -> str:
-    return str(error).partition("\n\n")[0].replace("\n", " ")
+def _first_line(error: BaseException) -> str:
+    """The same failure has the same text, so it is logged once."""
+    return _OF_ONE_REQUEST.sub("", str(error).partition("\n\n")[0].replace("\n", " "))
