@@ -16,7 +16,9 @@ from mynode.backup.continuous.stores import changed_meanwhile
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigError, CorruptionError, StoreError
+from mynode.base.sql_errors import ReservedNameError
 from mynode.mvcc import keyspace
+from mynode.mvcc.retention import setting_in
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import seeds
 
@@ -235,6 +237,33 @@ async def test_a_store_that_is_down_costs_no_commit_until_the_slot_is_lost(site,
     assert site.restored(existing_manifest(site.archive).spans[0].time_ms / 1000 + 0.0005) == saved
     with pytest.raises(ConfigError, match="does not have"):
         site.restored(time + 10)
+
+
+async def test_a_store_that_refuses_only_the_manifest_gets_no_more_files(site, autojump_clock, monkeypatch):
+    def refuse(*_):
+        raise StoreError("conditions are not implemented")
+
+    await trio.sleep(5)
+    monkeypatch.setattr(site.store, "swap", refuse)
+    await site.execute(CHANGES[1])
+    await trio.sleep(3)
+    names = site.store.names()
+    await trio.sleep(7)
+    assert site.store.names() == names
+
+
+async def test_the_last_change_may_be_a_setting_or_the_drop_of_the_slot(site, autojump_clock):
+    await site.execute("SELECT pg_create_logical_replication_slot('another', 'pgoutput')")
+    await site.execute(CHANGES[1])
+    await trio.sleep(5)
+    await site.execute("ALTER SYSTEM SET history_retention = '3h'")
+    await trio.sleep(3)
+    assert setting_in(existing_manifest(site.archive).retention)[1] == 3 * 3_600
+    await site.execute(f"SELECT pg_drop_replication_slot('{SLOT}')")
+    with pytest.raises(ReservedNameError):
+        await (await site.leader()).slots.create(SLOT, keyspace.FIRST_DATABASE, "pgoutput")
+    await trio.sleep(10)
+    assert (site.restored(), (await site.status()).backup_age_ms) == (await site.state(), 0)
 
 
 async def test_another_cluster_writes_nothing(site, nursery, autojump_clock):

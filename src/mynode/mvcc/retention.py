@@ -80,6 +80,12 @@ def retention_of(tree: TreeReader, default: Retention = _DEFAULT) -> Retention:
     return _decoded(record[1])
 
 
+def setting_in(record: bytes | None) -> tuple[int, int]:
+    """The part of a record that only `history_retention` changes."""
+    retention = _DEFAULT if record is None else _decoded(record)
+    return retention.entries, retention.age_s
+
+
 @lru_cache(4)
 def _decoded(record: bytes) -> Retention:
     return Retention(*[number for (number,) in _NUMBER.iter_unpack(record)])

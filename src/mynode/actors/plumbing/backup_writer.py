@@ -6,6 +6,9 @@
 Both run at once, so a slow base delays no commit. Every change of the manifest ships first, so a part of a base never
 enters it before the commits that the part has seen. The slot advances, and files are removed, only after the store has
 confirmed the manifest that allows it. So a writer can stop anywhere.
+
+A turn that begins with work first replaces the manifest. Only a writer that has done so may sweep, so a store that
+refuses just this would otherwise get more files with each turn, for ever.
 """
 
 from __future__ import annotations
@@ -27,8 +30,8 @@ from mynode.backup.continuous.manifest import File, Manifest
 from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import BACKUP_FILE_BYTES, BACKUP_INTERVAL_S, KIB
-from mynode.mvcc.retention import RETENTION_KEY
-from mynode.mvcc.slots import Slot
+from mynode.mvcc.retention import RETENTION_KEY, setting_in
+from mynode.mvcc.slots import Slot, check_valid, find_slot
 
 log = structlog.get_logger(__name__)
 
@@ -80,15 +83,28 @@ class BackupWriter:
     async def ship(self) -> None:
         """Save the commits as they come. An idle cluster makes no request, unless a base is unfinished."""
         seen = self._manifest.live.version
-        await self._commit(must_store=self._manifest.live.bases[-1].next_key is not None)
+        if has_work := self._is_behind() or self._manifest.live.bases[-1].next_key is not None:
+            await self._store(self._manifest.since(self._now_ms() - self._retention_ms))
+        await self._commit()
         await self._advance()
+        if has_work:
+            self._has_shipped.set()
         while True:
             newest = (await self._slots.view_of(seen + 1)).version
             due_s = trio.current_time() + BACKUP_INTERVAL_S
-            if next(self._slots.reader().commits(self._manifest.live.version), None) is not None:
+            check_valid(self._slot, find_slot(self._slots.newest_view().tree, self._slot.name))
+            if self._is_behind():
                 await self._commit()
             seen = newest
             await trio.sleep_until(due_s)
+
+    def _is_behind(self) -> bool:
+        has_commits = next(self._slots.reader().commits(self._manifest.live.version), None) is not None
+        return has_commits or self._lacks_retention()
+
+    def _lacks_retention(self) -> bool:
+        """A change of `history_retention` is no commit."""
+        return setting_in(self._slots.newest_view().get(RETENTION_KEY)) != setting_in(self._manifest.retention)
 
     async def keep_up(self) -> None:
         """Make bases, merge and remove files."""
@@ -131,7 +147,7 @@ class BackupWriter:
     async def _write(self, blocks: list[msgspec.Raw]) -> File:
         return await self._run(partial(self._archive.write, next(self._names), blocks))
 
-    async def _commit(self, edit: Edit | None = None, *, must_store: bool = False) -> None:
+    async def _commit(self, edit: Edit | None = None) -> None:
         """Ship all commits so far, and then make the edit. A backlog enters the manifest file by file."""
         async with self._committing:
             files: list[File] = []
@@ -146,8 +162,9 @@ class BackupWriter:
                     if blocks.is_full:
                         files.append(await self._write(blocks.taken()))
             manifest = self._manifest.with_changes(await self._finished(files, blocks))
-            if must_store or edit is not None or manifest is not self._manifest:
+            if edit is not None or manifest is not self._manifest or self._lacks_retention():
                 await self._store(manifest if edit is None else edit(manifest))
+                self._has_shipped.set()
             await self._saved(bool(self._manifest.live.complete))
 
     async def _finished(self, files: list[File], blocks: _Blocks) -> list[File]:
@@ -158,7 +175,6 @@ class BackupWriter:
         self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
         unused = {file.name for file in self._manifest.files()} - {file.name for file in manifest.files()}
         self._manifest = manifest
-        self._has_shipped.set()
         await self._advance()
         if unused:
             await self._run(partial(self._archive.delete, sorted(unused)))

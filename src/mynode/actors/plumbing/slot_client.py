@@ -21,6 +21,7 @@ from mynode.actors.plumbing.cluster_messages import BackendList, ListBackends
 from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.shared.space import DiskSpace
+from mynode.backup.continuous.standing import SLOT as BACKUP_SLOT
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigurationLimitError, NodeBusyError, OutcomeUnknownError
 from mynode.base.frozen import replace
@@ -32,6 +33,7 @@ from mynode.base.sql_errors import (
     InvalidNameError,
     ObjectInUseError,
     PrerequisiteStateError,
+    ReservedNameError,
 )
 from mynode.machine.commands import SlotCommand
 from mynode.machine.outcomes import Committed
@@ -112,6 +114,8 @@ class SlotClient:
                 f'replication slot name "{name}" is not valid',
                 hint=f"It must have 1 to {MAX_IDENTIFIER_BYTES} lower case letters, digits or underscores.",
             )
+        if name == BACKUP_SLOT and database is not None:
+            raise ReservedNameError(f'replication slot name "{name}" is reserved for the continuous backup')
         old = find_slot((await self.fresh_view()).tree, name)
         if old is not None and old.is_temporary and not await self.is_held(old):
             await self.drop(old)
