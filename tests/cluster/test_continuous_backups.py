@@ -4,6 +4,7 @@ import re
 import shlex
 import shutil
 import tomllib
+from contextlib import aclosing
 from itertools import chain, repeat
 from pathlib import Path
 
@@ -113,9 +114,10 @@ async def test_the_page(relay, tmp_path, monkeypatch):
 
     async def until_status(cluster, words):
         with trio.fail_after(60):
-            async for _ in periodic(0.3):
-                if words in (await run_mynode("status", addresses(cluster)))[1]:
-                    break
+            async with aclosing(periodic(0.3)) as turns:
+                async for _ in turns:
+                    if words in (await run_mynode("status", addresses(cluster)))[1]:
+                        break
 
     async with real_cluster(old, nodes=3, settings=settings, cluster_id="production") as cluster:
         monkeypatch.setenv("MYNODE_CLUSTER_TOKEN_FILE", str(cluster.plan.token_file))

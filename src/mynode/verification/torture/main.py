@@ -7,7 +7,7 @@ import shutil
 import sys
 import tempfile
 from collections.abc import AsyncIterator, Mapping, Sequence
-from contextlib import asynccontextmanager, suppress
+from contextlib import aclosing, asynccontextmanager, suppress
 from dataclasses import replace
 from functools import partial
 from itertools import count
@@ -199,10 +199,11 @@ class _Torture:
     async def _check_backup(self, observer: Client, clients: Clients, began_ms: int, seconds: float) -> list[Anomaly]:
         """Wait until the backup has all that the clients wrote, and restore some of its moments."""
         archive, written = open_archive(self._backup_url, None), await observer.execute("CREATE TABLE the_end ()")
-        async for _ in periodic(_BACKUP_POLL_S):
-            manifest = archive.read_manifest()[0]
-            if manifest is not None and manifest.live.complete and manifest.live.version >= written.version:
-                break
+        async with aclosing(periodic(_BACKUP_POLL_S)) as turns:
+            async for _ in turns:
+                manifest = archive.read_manifest()[0]
+                if manifest is not None and manifest.live.complete and manifest.live.version >= written.version:
+                    break
         moments = min(_MOST_RESTORES, 1 + int(seconds) // 15)
         return await check_restores(archive, clients.histories, began_ms=began_ms, moments=moments, random=self._random)
 
