@@ -122,9 +122,9 @@ class Archiver:
         except* (MyNodeError, OSError) as errors:
             error = errors.exceptions[0]
             reason = " ".join(filter(None, (f"{error}.", error.hint))) if isinstance(error, MyNodeError) else str(error)
-            if reason != self._failure.value:
+            if (reason := reason.removesuffix(".")) != self._failure.value:
                 log.warning("needs attention", what=f"the backup fails: {reason}")
-            self._failure.value = reason.removesuffix(".")
+            self._failure.value = reason
         try:
             await self._note_behind()
         except MyNodeError as error:
