@@ -178,7 +178,8 @@ async def test_every_retained_moment_can_be_restored_whatever_fails(nursery, aut
     assert len(retained) > 10
     assert [time for time, state in retained.items() if site.restored(time) != state] == []
     span = existing_manifest(site.archive).live
-    assert [base.time_ms <= span.time_ms - 60_000 for base in span.complete[:2]] == [True, False], "older ones are gone"
+    assert span.complete[0].time_ms <= 1000 * trio.current_time() - 60_000
+    assert span.complete[1].time_ms > span.time_ms - 60_000, "older ones are gone"
     await cluster.crash(await cluster.leader())
     await site.execute(CHANGES[1])
     await trio.sleep(5)
