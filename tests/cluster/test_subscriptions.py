@@ -76,10 +76,11 @@ def pair(server: SourceServer, node: tuple[str, Path]) -> Iterator[Pair]:
 
 def test_rows_arrive_with_and_without_keys(pair: Pair) -> None:
     pair.both(
-        "CREATE EXTENSION citext; CREATE TYPE two AS (a int, b text)",
+        "CREATE EXTENSION citext; CREATE EXTENSION ltree; CREATE EXTENSION hstore; CREATE TYPE two AS (a int, b text)",
         "CREATE TABLE t (id int GENERATED ALWAYS AS IDENTITY PRIMARY KEY, n int GENERATED ALWAYS AS IDENTITY, "
         "name text, long text, twice int GENERATED ALWAYS AS (id * 2) STORED)",
-        "CREATE TABLE loose (a int, j json, p two, c citext); ALTER TABLE loose REPLICA IDENTITY FULL",
+        "CREATE TABLE loose (a int, j json, p two, c citext, l ltree DEFAULT 'a.b', h hstore DEFAULT 'a=>b')",
+        "ALTER TABLE loose REPLICA IDENTITY FULL",
         "CREATE TABLE parts (k citext, a int, PRIMARY KEY (k, a)) PARTITION BY RANGE (a)",
         "CREATE TABLE low PARTITION OF parts FOR VALUES FROM (0) TO (10); CREATE TABLE high PARTITION OF parts DEFAULT",
         "CREATE TABLE child (t int REFERENCES t ON DELETE CASCADE, id int PRIMARY KEY); CREATE TABLE bare ()",

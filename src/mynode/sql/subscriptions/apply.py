@@ -310,11 +310,14 @@ class _Target:
 
     @property
     def sees_others(self) -> bool:
-        """Whether its changes can depend on those of another table: through a trigger, a routine, or a partition."""
+        """Whether its changes can depend on those of another table: through a trigger, a routine or a partition, or
+        through a foreign key, which a consumer of this cluster's own slots may check.
+        """
         table, catalog = self._table, self._statements.catalog
         own = (column.default for column in table.columns if column not in self._columns)
         has_calls = bool(catalog.routines) and (bool(table.checks) or any(own))
-        return has_calls or table.partitioning is not None or any(trigger.mode in "RA" for trigger in table.triggers)
+        is_linked = bool(table.foreign_keys) or table.partitioning is not None
+        return has_calls or is_linked or any(trigger.mode in "RA" for trigger in table.triggers)
 
     @cached_property
     def _insert_text(self) -> str:
@@ -361,12 +364,15 @@ class _Target:
         )
 
     def _compared(self, at: int) -> str:
-        """The column and its equality, which is on no search path. Types without one are compared by their texts."""
+        """The column and its equality. Types without one are compared by their texts.
+
+        Without a search path, a `citext` would be compared as a text, which no index serves.
+        """
         type_ = self._columns[at].type
         if not is_comparable(type_):
             return f"{self._quoted[at]}::text ="
         extension = self._statements.catalog.additions.extension(extension_of(type_) or "")
-        if extension is None or type_.element is not None:
+        if extension is None or extension.name != "citext" or type_.element is not None:
             return f"{self._quoted[at]} ="
         return f"{self._quoted[at]} OPERATOR({always_quoted(extension.schema)}.=)"
 
