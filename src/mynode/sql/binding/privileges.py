@@ -405,7 +405,8 @@ def acl_of(on: Object, catalog: Catalog) -> Acl:
 
 def denied(on: Object | UserType, privilege: str) -> InsufficientPrivilegeError:
     """The error for a missing privilege."""
-    start = "must be owner of" if privilege == OWNERSHIP else "permission denied for"
+    needs_owner = privilege == OWNERSHIP or (privilege == MAINTAIN and not isinstance(on, (Table, View)))
+    start = "must be owner of" if needs_owner else "permission denied for"
     return InsufficientPrivilegeError(f"{start} {kind_of(on)} {on.name}")
 
 
