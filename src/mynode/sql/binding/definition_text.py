@@ -39,7 +39,7 @@ from mynode.sql.binding.notes import Notes, taking_notes
 from mynode.sql.binding.whole_types import whole_type
 from mynode.sql.functions.additions import owners, schema_prefix
 from mynode.sql.functions.formatting import quote_identifier
-from mynode.sql.functions.registry import VECTOR_AGGREGATES, resolve_operator
+from mynode.sql.functions.registry import VECTOR_AGGREGATES, comparing_extension, resolve_operator
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, OuterValue
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast.windows import Exclusion, FrameBound
@@ -359,10 +359,13 @@ class ExpressionPrinter:
         home = None
         if current_catalog().of_kind("operator"):
             home = routines.schema_to_print(symbol, schema, types, self.notes.found)
-        may_need_more = home == INTERNAL or (home is None and any(map(schema_prefix, owners(symbol))))
+        compared = comparing_extension(symbol, types)
+        candidates = filter(None, (*owners(symbol), compared))
+        may_need_more = home == INTERNAL or (home is None and any(map(schema_prefix, candidates)))
         if may_need_more and not any(map(has_rows, types)):
             with suppress(UndefinedFunctionError, AmbiguousFunctionError):  # Then it is a user's.
-                extension = resolve_operator(symbol, [each.base for each in types], 0).extension
+                found = resolve_operator(symbol, [each.base for each in types], 0)
+                extension = found.extension or comparing_extension(symbol, found.parameters)
                 if extension is not None and (prefix := schema_prefix(extension)):
                     return f"OPERATOR({prefix}{symbol})"
                 home = None if extension else home

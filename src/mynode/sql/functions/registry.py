@@ -117,6 +117,7 @@ from mynode.values.types import (
     Category,
     SqlType,
     array_of,
+    extension_of,
     has_rows,
     is_comparable,
     is_extended_type,
@@ -231,10 +232,19 @@ def all_functions() -> Sequence[Function]:
 
 def resolve_operator(symbol: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
-    chosen = search.among(_operators_for(symbol, tuple(types), search.untyped_parameter, installed(search.schemas)))
+    extensions = installed(search.schemas)
+    chosen = _operators_for(symbol, tuple(types), search.untyped_parameter, extensions)
+    if comparing_extension(symbol, types) not in extensions:
+        chosen = search.among(chosen)
     if len(chosen) == 1:
         return chosen[0]
     raise undefined_operator(symbol, types, position, is_ambiguous=bool(chosen))
+
+
+def comparing_extension(symbol: str, types: Sequence[SqlType]) -> str | None:
+    """The extension whose type is compared. The comparison may be built in, but counts as being in its schema."""
+    owners = (extension_of(each) for each in types if each.element is None)
+    return next(filter(None, owners), None) if symbol in ("=", "<>", "<", "<=", ">", ">=") else None
 
 
 def undefined_operator(symbol: str, types: Sequence[SqlType], position: int, *, is_ambiguous: bool) -> SqlError:
