@@ -266,6 +266,19 @@ async def test_a_listener_that_has_missed_notifications_is_closed(nursery, autoj
         assert await a.answer() == "08001"
 
 
+async def test_a_listener_passes_over_a_node_that_has_forgotten_its_notification(nursery, autojump_clock):
+    async with proxied(nursery, *TABLE) as it:
+        a, b = await it.at("followers"), await it.at("leader")
+        await a("LISTEN news", "BEGIN", "SELECT 1")
+        await b("NOTIFY news, 'held'", "UPDATE t SET n = 1")
+        await trio.sleep(40)  # A restart begins at the last checkpoint.
+        heal = await it.harm("kill", next(each for each in it.cluster.nodes if each not in (a.place, b.place)))
+        await heal()
+        await it.harm("kill", a.place)
+        assert await a("COMMIT", "SELECT 1") == ["1"]
+        assert a.notifications == ["held"]
+
+
 async def test_a_ticket_is_worth_no_more_than_its_password(nursery, autojump_clock):
     async with proxied(nursery, "CREATE USER ada") as it:
         a, b = await it.at("followers", user="ada"), await it.at("leader")

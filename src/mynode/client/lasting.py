@@ -383,7 +383,7 @@ class LastingSession:
 
     async def _find_node(self) -> None:
         """Returns once the session works again. Raises the error with which it ends."""
-        retry, tried = RetryState(), set[int]()
+        retry, tried, lacking = RetryState(), set[int](), set[int]()
         if self._pending and self._pending[0].sent_as and self._troubled_since < trio.current_time() - 1:
             await trio.sleep(retry.backoff_s(self._random))  # Nodes may let it in, and still fail the statement.
         while True:
@@ -407,6 +407,11 @@ class LastingSession:
                 if self.node is not None:
                     self._nodes.failed(self.node)
                 self._check_patience()
+            except ConnectionFailedError:  # It lacks notifications, as after its restart. Another node may have them.
+                lacking.update(() if self.node is None else (self.node.index,))
+                if (other := self._nodes.best(lacking, self._rank)) is None or other.open_link is None:
+                    raise
+                self._leave(Leave(self.id))
 
     def _check_patience(self) -> None:
         patience_s = self._nodes.options.patience
