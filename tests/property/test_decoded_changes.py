@@ -62,3 +62,27 @@ async def test_the_copy_holds_its_constraints_and_ends_equal(seed, size, nursery
             copy.take(pgoutput.decode(data))
         copy.compare(await snapshot_of(client))
     assert copy.applied.keys() >= {"Insert", "Update", "Delete"}
+
+
+async def test_virtual_columns_names_of_objects_and_periods(nursery, autojump_clock):
+    client = SqlClient(await InProcessCluster(1, seed=1, nursery=nursery).start(1))
+
+    async def sent(*statements):
+        for sql in statements:
+            await client.execute(sql)
+        messages = [pgoutput.decode(data) for (data,) in await client.execute(CHANGES)]
+        return [each for each in messages if isinstance(each, (pgoutput.Insert, pgoutput.Update, pgoutput.Delete))]
+
+    [inserted] = await sent(
+        "CREATE TABLE v (twice int GENERATED ALWAYS AS (n * 2), n int, r regclass)",
+        "CREATE TABLE w (id int4range, p int4range, PRIMARY KEY (id, p WITHOUT OVERLAPS))",
+        "INSERT INTO w VALUES ('[1,2)', '[1,2)'), ('[1,2)', '[2,3)')",
+        "CREATE PUBLICATION everything FOR TABLE v WHERE (twice > 2), w",
+        "SELECT pg_create_logical_replication_slot('s', 'pgoutput')",
+        "INSERT INTO v (n, r) VALUES (1, 'v'), (2, 'v')",
+    )
+    assert tuple(inserted.new) == ("2", "public.v")
+    merge = (
+        "WITH gone AS (DELETE FROM w WHERE p @> 2 RETURNING p) UPDATE w SET p = w.p + gone.p FROM gone WHERE w.p @> 1"
+    )
+    assert list(map(type, await sent(merge))) == [pgoutput.Delete, pgoutput.Update]

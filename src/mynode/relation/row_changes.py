@@ -15,6 +15,9 @@ keys, parent tables first. A cycle through a foreign key needs a deferred constr
 unique values, as when two rows swap theirs, is cut by splitting the change of one row in two. The row is deleted early
 and inserted later. If other rows may refer to it, its unique values become NULL meanwhile instead, where they can.
 
+Waits for exclusion constraints and temporal keys are not worked out. In a table that has one, rows are deleted first,
+then updated, then inserted. That suits ranges which are split or merged.
+
 A *node* of the graph is the key of a row, then `_LEAVES` for its deletion or `_ARRIVES` for its new values. The graph
 and the search's stack are in maps that can spill to a file, so memory does not grow with the transaction.
 """
@@ -148,13 +151,18 @@ class _Order:
         self._note_moves()
         self._note_unique_values()
         self._note_old_parents(links)
-        is_plain = not (self._waits or self._has_notes)  # Then the order of the tables is enough for most new parents.
+        excluding = {rows.low for rows in self._tables.values() if _excludes(rows.table)}
+        # Then the order of the tables is enough for most new parents.
+        is_plain = not (self._waits or self._has_notes or excluding)
         ranks = self._ranks
         self._note_new_parents(
             [each for each in links if not is_plain or ranks[each.parent.low] >= ranks[each.child.low]]
         )
         is_plain = is_plain and not self._waits
         for rank, rows in enumerate(self._tables.values()):
+            if rows.low in excluding:
+                self._turn = rank, b""
+                yield from self._of_old_rows(rows.low)
             for key, new in self._written(rows.low):
                 if not is_plain:
                     for node in (key + _LEAVES, key + _ARRIVES):
@@ -162,6 +170,14 @@ class _Order:
                         yield from self._search(node)
                 elif (old := self._writes.replaced(key)) is not None or new is not None:
                     yield RowChange(rows, old, new)
+
+    def _of_old_rows(self, prefix: bytes) -> Iterator[RowChange]:
+        """A table's deletions and then its updates, before their turns."""
+        for kind in _LEAVES, _ARRIVES:
+            for key, _ in self._written(prefix):
+                if self._change(node := key + kind).old is not None:
+                    yield from self._search(node)
+                    self._states.put(node, _DONE)
 
     def _written(self, prefix: bytes) -> Iterator[Write]:
         for keys, values in self._writes.chunks(prefix, after_prefix(prefix)):
@@ -296,6 +312,10 @@ class _Order:
                 self._states.put(node, _DONE)
             node, state = below, (below and _value(self._states.find(below))) or b""
             number, below = int.from_bytes(state[:_NUMBER_BYTES]), state[_NUMBER_BYTES:]
+
+
+def _excludes(table: Table) -> bool:
+    return any(index.is_constraint and index.operators for index in table.indexes)
 
 
 def _parked(change: RowChange, *, is_in_place: bool) -> bytes | None:

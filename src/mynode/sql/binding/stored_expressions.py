@@ -104,6 +104,11 @@ def runnable_when(
     return _expanded(condition, virtual_values(table, old, ids) | virtual_values(table, new, ids)), old, new
 
 
+def over_stored_row(value: Expression, table: Table, row: Sequence[PlanColumn]) -> Expression:
+    """The expression for a stored row, which lacks the values of virtual columns."""
+    return _expanded(value, virtual_values(table, row, ColumnIds()))
+
+
 def virtual_values(table: Table, row: Sequence[PlanColumn], ids: ColumnIds) -> dict[PlanColumn, Expression]:
     """The values of the virtual columns of a stored row."""
     return {

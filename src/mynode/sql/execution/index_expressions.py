@@ -13,11 +13,12 @@ from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.definitions import is_bound, uses_in
-from mynode.relation.schema import Index, Table
+from mynode.relation.schema import NO_ID, Index, Table
 from mynode.sql.binding import index_rules
 from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
+from mynode.sql.binding.stored_expressions import over_stored_row
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.functions.additions import using
 from mynode.sql.plan.expressions import ColumnValue, IsNull, Not, PlanColumn, columns_in
@@ -65,7 +66,10 @@ class _Expressions:
 
         def compiled(parts: BoundIndex) -> Compute:
             values = [key for key, each in zip(parts.keys, index.columns, strict=True) if each.expression is not None]
-            return _for_all_sessions(table, index, Compiler(columns, memoizes=False).rows(parts.condition, values))
+            condition = parts.condition  # A publication's row filter can name virtual columns.
+            if condition is not None and index.id == NO_ID:
+                condition = over_stored_row(condition, table, columns)
+            return _for_all_sessions(table, index, Compiler(columns, memoizes=False).rows(condition, values))
 
         return self._in_its_catalog(table, index, lambda: index_rules.guarded(table, index, bound, compiled, adds=adds))
 

@@ -11,6 +11,7 @@ Invariant: a consumer that asks for a position gets exactly the transactions tha
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
+from contextvars import copy_context
 from functools import lru_cache, partial
 from types import SimpleNamespace
 from typing import Final, NamedTuple
@@ -30,6 +31,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.composites import OBJECT_NAMER
+from mynode.relation.names import use_search_path
 from mynode.relation.roles import Role
 from mynode.relation.transaction_changes import ChangedTransaction, TransactionReader
 from mynode.sql.binding.names import use_types
@@ -132,7 +134,9 @@ class Decoder:
     def _enter(self, catalog: Catalog) -> None:
         use_types(catalog)
         names = SimpleNamespace(facts=partial(self._facts, catalog))
-        OBJECT_NAMER.set(lru_cache(ROWS_PER_BATCH)(partial(named_object, names)))
+        qualifying = copy_context()  # A consumer reads the names of objects without a search path.
+        qualifying.run(use_search_path, ())
+        OBJECT_NAMER.set(lru_cache(ROWS_PER_BATCH)(partial(qualifying.run, named_object, names)))
 
     def _messages_of(self, transaction: ChangedTransaction, catalog: Catalog) -> Iterator[Message]:
         plugin, number, last = self.plugin, transaction.id, transaction.end - 1
