@@ -12,7 +12,7 @@ from collections.abc import Callable, Collection, Container, Iterable, Sequence
 from dataclasses import replace
 from functools import partial
 from types import NoneType
-from typing import Final
+from typing import Final, Protocol
 
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES
@@ -41,7 +41,8 @@ from mynode.sql.binding.scope import ColumnIds, Scope, Source
 from mynode.sql.binding.stored_expressions import default_of, row_rules
 from mynode.sql.binding.subqueries import Pending, per_row, value_rows, with_needed, with_subqueries
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, PlanColumn
+from mynode.sql.functions.function import Function
+from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, PlanColumn
 from mynode.sql.planning import conflicts, copied_values, plain_rows, references
 from mynode.sql.planning.constant_rows import constant_rows
 from mynode.sql.planning.current_of import is_current
@@ -52,7 +53,7 @@ from mynode.sql.planning.targets import Target, assigned_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
-from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT
+from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT, Value
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.writable_views import api as writable_views
@@ -426,6 +427,8 @@ class ChangePlanner:
                         if isinstance(value, ast.Default)
                         else binder.assigned(value, column.type, column.name)
                     )
+                    if column.identity is Identity.ALWAYS and not to_default:
+                        values[target] = _only_for_replicas(column, values[target])
                 case ast.RowAssignment(names, query):
                     given = binder.row_of(query)
                     if len(given) != len(names):
@@ -583,12 +586,30 @@ def _assignable(
         raise SqlSyntaxError(f'multiple assignments to same column "{name.name}"', position=name.position)
     column = table.columns[target]
     if ((column.identity is Identity.ALWAYS and not overrides) or column.generated is not None) and not to_default:
-        raise GeneratedAlwaysError(
-            f'column "{name.name}" can only be updated to DEFAULT',
-            detail=_always(column),
-            position=name.position,
-        )
+        raise _only_default(column, name.position)
     return target
+
+
+def _only_default(column: Column, position: int | None = None) -> GeneratedAlwaysError:
+    message = f'column "{column.name}" can only be updated to DEFAULT'
+    return GeneratedAlwaysError(message, detail=_always(column), position=position)
+
+
+def _only_for_replicas(column: Column, value: Expression) -> Expression:
+    """The value of an assignment that `overrides`. Sessions share plans, so this is checked when it runs."""
+
+    def checked(context: _Replicating, given: Value) -> Value:
+        if not context.is_replica():
+            raise _only_default(column)
+        return given
+
+    function = Function("overriding", (value.type,), value.type, checked, takes_context=True, volatile=True)
+    return Call(function, (value,))
+
+
+class _Replicating(Protocol):
+    def is_replica(self) -> bool:
+        """See `ExecutionContext`."""
 
 
 def _refuse_generated(column: Column, statement: ast.Insert, position: int) -> None:

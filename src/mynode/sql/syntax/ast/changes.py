@@ -54,7 +54,8 @@ PathStep: TypeAlias = ArrayPart | Identifier
 class Assignment(Frozen):
     """`column = value` of an UPDATE, or `column[i].field = value` with a path to a part of the column.
 
-    With `OVERRIDING SYSTEM VALUE` after it, the column can be GENERATED ALWAYS AS IDENTITY. Subscriptions need that.
+    With `OVERRIDING SYSTEM VALUE` after it, the column can be GENERATED ALWAYS AS IDENTITY. That is for
+    subscriptions, and needs `session_replication_role = replica`.
     """
 
     column: Identifier
