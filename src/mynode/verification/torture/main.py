@@ -171,15 +171,17 @@ class _Torture:
             clock.write_text("+0")
 
         async def work(faults: Faults) -> None:
-            self._run = await self._work(faults, seconds)
-            scope.cancel()
+            try:
+                self._run = await self._work(faults, seconds)
+            finally:  # The launcher logs an error, and would begin this again.
+                scope.cancel()
 
         launcher = Launcher(self._everyone, self._log, work, command=self._command)
         launcher.faults.act(Fault(Action.KILL, SPARE))  # until they join
         with trio.CancelScope() as scope:
             await launcher.run()
         if self._run is None:
-            raise ConfigError("the run was interrupted")
+            raise ConfigError("the run was interrupted, or has failed", hint="See the end of nodes.log.")
         return self._run
 
     def _command(self, plan: ClusterPlan, node: NodeId) -> list[str]:

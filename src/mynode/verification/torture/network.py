@@ -53,6 +53,7 @@ def open_network(nodes: Sequence[NodeId], *, namespaces: bool) -> Iterator[Netwo
         yield Network(dict(zip(nodes, free_addresses(len(nodes)), strict=True)), {})
         return
     Path("/proc/sys/net/ipv4/ip_forward").write_text("1")
+    _run(["ip", "link", "set", "lo", "up"])  # for the proxy
     with ExitStack() as stack:
         entries = {node: stack.enter_context(_namespace(node)) for node in nodes}
         yield Network({node: Address(f"10.77.{node}.2", _PORT) for node in nodes}, entries)
