@@ -121,4 +121,4 @@ def test_long_literals_are_read_with_pauses(name: str) -> None:
 def test_work_without_pauses_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mynode.values.portions.PORTION", 4 * MIB)
     session = SessionDatabase().session()
-    assert blocks(session, "SELECT translate(repeat('é', 1500000), 'a', 'b') IS NULL", times=2)
+    assert blocks(session, "SELECT translate(repeat('é', 4000000), 'a', 'b') IS NULL", times=2)
