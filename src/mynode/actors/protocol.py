@@ -13,7 +13,8 @@
 | state_machine    | `StateMessage`     | the request fails                       |                                |
 | cluster_requests | `RequestsMessage`  | the asker gets `NotHere`, and retries   |                                |
 | sequences        | `SequencesMessage` | the asker gets `NotHere`, and retries   |                                |
-| sweeper, reaper  | `WakeUp`           | it is about to wake anyway              |                                |
+| sweeper          | `WakeUp`           | it is about to wake anyway              |                                |
+| reaper           | `WakeUp`           | it is about to wake anyway              |                                |
 
 The last column only points down the table, so no two actors can wait for each other. Raft never waits for the disk: if
 log_store or checkpointer is full, it keeps the message. A `Reply` always has room for its answer. Messages that must
