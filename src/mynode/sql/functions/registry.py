@@ -233,7 +233,7 @@ def all_functions() -> Sequence[Function]:
 def resolve_operator(symbol: str, types: Sequence[SqlType], position: int, search: Search = _EVERYWHERE) -> Function:
     """The operator for one or two operand types. Raises `UndefinedFunctionError` or `AmbiguousFunctionError`."""
     extensions = installed(search.schemas)
-    chosen = _operators_for(symbol, tuple(types), search.untyped_parameter, extensions)
+    chosen: Sequence[Function] = _operators_for(symbol, tuple(types), search.untyped_parameter, extensions)
     if comparing_extension(symbol, types) not in extensions:
         chosen = search.among(chosen)
     if len(chosen) == 1:

@@ -136,7 +136,7 @@ class Decoder:
         names = SimpleNamespace(facts=partial(self._facts, catalog))
         qualifying = copy_context()  # A consumer reads the names of objects without a search path.
         qualifying.run(use_search_path, ())
-        OBJECT_NAMER.set(lru_cache(ROWS_PER_BATCH)(partial(qualifying.run, named_object, names)))
+        OBJECT_NAMER.set(lru_cache(ROWS_PER_BATCH)(lambda *named: qualifying.run(named_object, names, *named)))
 
     def _messages_of(self, transaction: ChangedTransaction, catalog: Catalog) -> Iterator[Message]:
         plugin, number, last = self.plugin, transaction.id, transaction.end - 1
