@@ -137,6 +137,7 @@ async def test_two_down_still_works_three_down_says_no_quorum(tmp_path: Path) ->
 
 
 @pytest.mark.parametrize("lease_reads", [False, True], ids=["rounds", "leases"])
+@pytest.mark.sample(1)
 async def test_a_paused_leader_answers_nothing_stale_when_it_wakes(tmp_path: Path, lease_reads: bool) -> None:
     """A read waits for it already: it is the first thing that the node sees, before it hears of another leader."""
     async with real_cluster(tmp_path, nodes=NODES, settings={"lease_reads": lease_reads}) as cluster:

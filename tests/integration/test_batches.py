@@ -321,6 +321,7 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         "WITH n AS (INSERT INTO t VALUES (1) RETURNING id) SELECT * FROM n; WITH n AS (SELECT 1) SELECT * FROM n",
     ],
 )
+@pytest.mark.sample(15)
 async def test_a_transaction_gets_the_same_answers_alone(
     script: str, short: list[str], monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:

@@ -77,6 +77,7 @@ async def in_vain(client, sql):
 
 
 @pytest.mark.parametrize("level", ["serializable", "repeatable read", "read committed"])
+@pytest.mark.sample(2)
 async def test_it_sees_its_own_writes_and_others_see_all_or_nothing(autojump_clock, level):
     async with three_nodes(level) as (_, one, other):
         for sql in ("BEGIN", LOAD, "SAVEPOINT loaded", "DELETE FROM t WHERE id % 2 = 0"):

@@ -174,6 +174,7 @@ async def test_the_node_limits_statements_unless_their_session_does(autojump_clo
         "BEGIN; UPDATE t SET value = 1 WHERE id = 0; COMMIT",
     ],
 )
+@pytest.mark.sample(4)
 async def test_no_actor_keeps_the_view_of_its_last_work(script, at_leader, autojump_clock) -> None:
     async with opened(size=3) as (cluster, _):
         leader = await cluster.leader()

@@ -262,6 +262,7 @@ class Run:
 
 @pytest.mark.parametrize("seed", seeds(6))
 @pytest.mark.parametrize("topic", TOPICS)
+@pytest.mark.sample(5)
 async def test_constraints_hold(nursery, autojump_clock, topic, seed):
     run, cuts = Run(topic, Random(f"{topic} {seed}")), seed % 2 == 1
     async with users(nursery, *lines(TOPICS[topic][0])) as (cluster, (auditor, *_)):

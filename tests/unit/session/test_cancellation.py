@@ -184,6 +184,7 @@ def undo(session: LocalSession, name: str) -> None:
 
 
 @pytest.mark.parametrize("name", STATEMENTS)
+@pytest.mark.sample(15)
 def test_little_is_done_between_two_chances_to_pause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     divisor = 3 if name in WRITES and not IS_SOAK else 1
     database = with_rows(ROWS // divisor)

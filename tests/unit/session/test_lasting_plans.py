@@ -258,6 +258,7 @@ def answers(seed):
 
 
 @pytest.mark.parametrize("seed", range(50 if IS_SOAK else 2))
+@pytest.mark.sample(1)
 def test_routines_answer_as_if_they_were_planned_after_every_change(seed, monkeypatch) -> None:
     lasting = list(answers(seed))
     monkeypatch.setattr(Reliance, "holds_in", lambda self, catalog: self.version == catalog.version)

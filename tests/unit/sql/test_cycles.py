@@ -46,6 +46,7 @@ def count(kind: type) -> int:
     ],
     ids=["plain", "init plan", "long"],
 )
+@pytest.mark.sample(1)
 def test_compiled_functions_end_with_their_plan(session, sql):
     before = compiled()
     for number in range(RUNS):

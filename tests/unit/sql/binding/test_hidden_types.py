@@ -26,6 +26,7 @@ def database_with(*statements):
 
 
 @pytest.mark.parametrize("name", [*NAMES, '"Cidr"'])
+@pytest.mark.sample(10)
 def test_an_enum_hides_a_built_in_type(name):
     database = database_with(
         f"CREATE TYPE {name} AS ENUM ('z', 'a')",

@@ -58,6 +58,7 @@ def test_all_comparisons_agree(t, u, order):
         "(SELECT count(*) = 1 FROM (SELECT t FROM t UNION SELECT u FROM u) AS s)",
     ],
 )
+@pytest.mark.sample(15)
 def test_a_view_never_compares_only_a_part_of_a_row(test, tables):
     run = with_tables("1, 2", "1, 2")
     run(f"CREATE VIEW w AS SELECT {test} AS x FROM t, u")

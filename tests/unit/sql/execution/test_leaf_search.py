@@ -128,6 +128,7 @@ def effects(sql, before=None):
 @pytest.mark.usefixtures("decodings")
 @pytest.mark.parametrize("before", [None, OWN_WRITES])
 @pytest.mark.parametrize("sql", FAST + OTHERS)
+@pytest.mark.sample(30)
 def test_it_changes_no_answer_write_or_lock(sql, before, monkeypatch):
     searched = effects(sql, before)
     monkeypatch.setattr(decoded, "_UNSEARCHED_ROWS", ROWS)

@@ -25,6 +25,7 @@ def database():
 @pytest.mark.parametrize(
     "order", ["few", "many", "many DESC", "rare", "rare DESC", "n DESC", "word", "few DESC, many", "many + 0, few"]
 )
+@pytest.mark.sample(12)
 def test_the_rows_are_those_of_a_whole_sort(database, way, work_bytes, order):
     ranks = database.rows(f"SELECT rank() OVER (ORDER BY {order}), id FROM t")
     own = database.copy()

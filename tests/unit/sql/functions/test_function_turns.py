@@ -81,6 +81,7 @@ ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})'
         f"SELECT repeat('a', 4000000) IN ({', '.join(f'repeat({n!r}, 4000000)' for n in 'abc' * 20)})",
     ],
 )
+@pytest.mark.sample(3)
 def test_long_texts_are_compared_with_pauses(query: str) -> None:
     session = SessionDatabase().session()
     assert not blocks(session, query)
@@ -112,6 +113,7 @@ LONG_LITERALS = {
 
 
 @pytest.mark.parametrize("name", LONG_LITERALS)
+@pytest.mark.sample(4)
 def test_long_literals_are_read_with_pauses(name: str) -> None:
     session = SessionDatabase().session()
     sql = f"SELECT {LONG_LITERALS[name]} IS NULL"

@@ -50,6 +50,7 @@ def database() -> SqlDatabase:
 
 
 @pytest.mark.parametrize("kind", CHAINS)
+@pytest.mark.sample(8)
 def test_a_long_chain_runs(database: SqlDatabase, kind: str) -> None:
     sql, answer = CHAINS[kind]
     assert database.rows(sql)[0] == (answer,)

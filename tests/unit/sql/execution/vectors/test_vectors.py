@@ -201,6 +201,7 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
 
 
 @pytest.mark.parametrize("sql", IN_ANOTHER_ORDER)
+@pytest.mark.sample(12)
 def test_the_rows_are_the_same(loaded, decodings, monkeypatch, sql):
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns.PYTHON_ROWS", 25)
@@ -240,6 +241,7 @@ def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
         "price * 3, zoned DESC LIMIT 170 OFFSET 5",
     ],
 )
+@pytest.mark.sample(6)
 def test_runs_are_merged_into_the_same_order(loaded, monkeypatch, rest, most_runs, is_merged):
     sql, merges, merged = f"SELECT * FROM t ORDER BY {rest}", [], runs.Runs.merged
     expected = answer(twin(loaded), sql)
@@ -375,6 +377,7 @@ TIMES = (
 
 
 @pytest.mark.parametrize("zone", ["UTC", "America/St_Johns", "Australia/Lord_Howe", "Europe/Amsterdam"])
+@pytest.mark.sample(2)
 def test_functions_of_times_have_the_same_results(zone, monkeypatch):
     """The times lie around changes of the zones' offsets, some of which are at midnight or not whole minutes."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
@@ -504,6 +507,7 @@ def test_one_look_up_becomes_a_scan_only_for_a_large_tenant(tenants, decodings, 
         ("UPDATE other SET n = 1", ("id", "n")),
     ],
 )
+@pytest.mark.sample(7)
 def test_a_scan_instead_of_an_index_conflicts_as_the_index_would(tenants, decodings, summed, change, matters_to):
     tenants.execute("CREATE TABLE other AS SELECT 0 AS n")
     sql = f"SELECT sum({summed}) FROM t WHERE tenant = 2 AND n + 0 > (SELECT n FROM other)"

@@ -51,6 +51,7 @@ def indexed(request):
     ("condition", "first"),
     [("true", ""), ("true", "device, "), ("device = 2", ""), ("at > 7", ""), ("at IN (35, 2, 20, 12, 50)", "")],
 )
+@pytest.mark.sample(15)
 def test_the_rows_are_in_order(indexed, table, condition, first):
     database, order = indexed
     reverse = {"": "DESC", "DESC": "", "NULLS FIRST": "DESC NULLS LAST"}[order]
