@@ -25,7 +25,8 @@ from unittest.mock import patch
 from urllib.request import urlopen
 
 import psycopg
-from postgres import Target, leader
+from postgres import Target
+from servers import leader
 from size import cpu_s, nodes, url_of
 
 from mynode.backup.continuous.archive import open_archive

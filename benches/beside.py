@@ -7,17 +7,15 @@ varies much less than the rate if the machine has other work. With the defaults,
 from __future__ import annotations
 
 import argparse
-import os
 import shutil
 import sys
 from contextlib import ExitStack
 from pathlib import Path
 from statistics import median
-from typing import Final, NamedTuple
+from typing import NamedTuple
 
 from postgres import SOURCE, WORKLOADS, Target, mynode, program_of
-
-_TICKS_A_SECOND: Final = os.sysconf("SC_CLK_TCK")
+from servers import processor_s
 
 
 class Figures(NamedTuple):
@@ -28,19 +26,10 @@ class Figures(NamedTuple):
     cluster_us: float
 
 
-def processor_seconds(launcher: int) -> list[float]:
-    """What each node of a cluster has used so far."""
-    nodes = [pid for path in Path(f"/proc/{launcher}/task").glob("*/children") for pid in path.read_text().split()]
-    fields = [Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split() for pid in sorted(nodes)]
-    return [(int(each[11]) + int(each[12])) / _TICKS_A_SECOND for each in fields]
-
-
-def measure(target: Target, launcher: int, workload: str, seconds: int) -> Figures:
-    before = processor_seconds(launcher)
+def measure(target: Target, nodes: list[int], workload: str, seconds: int) -> Figures:
+    before = list(map(processor_s, nodes))
     rate = target.rate(workload, seconds)
-    used = [
-        1e6 * (now - then) / (rate * seconds) for then, now in zip(before, processor_seconds(launcher), strict=True)
-    ]
+    used = [1e6 * (processor_s(pid) - then) / (rate * seconds) for pid, then in zip(nodes, before, strict=True)]
     return Figures(rate, max(used), sum(used))
 
 
@@ -49,7 +38,7 @@ def main(arguments: argparse.Namespace) -> None:
     sys.stdout.write("| other → this | a second | µs of the leader | µs of all nodes |\n|---|--:|--:|--:|\n")
     with ExitStack() as running:
         clusters = [
-            running.enter_context(mynode(source, arguments.port + 5 * number))
+            running.enter_context(mynode(source, arguments.port + 2 + 7 * number))
             for number, source in enumerate((arguments.other, arguments.source))
         ]
         for target, _ in clusters:
@@ -72,5 +61,5 @@ if __name__ == "__main__":
     parser.add_argument("--rounds", type=int, default=3)
     parser.add_argument("--seconds", type=int, default=2, help="the length of one run")
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of this MyNode")
-    parser.add_argument("--port", type=int, default=9701, help="the first of 10 free ports")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 14 free ports")
     main(parser.parse_args())

@@ -1,6 +1,6 @@
 """Moves a large database from PostgreSQL to three nodes with 512 MiB each, and back, with PostgreSQL's own tools.
 
-    python benches/dumps.py --postgres postgresql://postgres@127.0.0.1:5432/postgres
+    python benches/dumps.py
 
 Prints a Markdown table. Exits with 1 if a tool complains, a copy differs, or the nodes held an election. For Linux.
 """
@@ -16,9 +16,9 @@ from contextlib import ExitStack
 from tempfile import TemporaryDirectory
 from typing import Final
 
-from psycopg.conninfo import make_conninfo
+from servers import connected
 from size import nodes, perform, take_peak_mib, term, url_of
-from tpch import connected, postgres
+from tpch import postgres
 
 WAYS: Final = {
     "pg_dump \\| psql": 'pg_dump --no-owner "$1" | psql --quiet --output /dev/null "$2"',
@@ -43,8 +43,8 @@ def move(way: str, source: str, target: str) -> float:
 
 def there_and_back(way: str, options: argparse.Namespace) -> None:
     with ExitStack() as stack:
-        own = stack.enter_context(postgres(options.postgres)).connection
-        home = make_conninfo(options.postgres, dbname=own.info.dbname)
+        own = stack.enter_context(postgres()).connection
+        home = own.info.dsn
         own.execute("CREATE TABLE kinds (id INT PRIMARY KEY); INSERT INTO kinds SELECT generate_series(0, 999)")
         own.execute("CREATE TABLE t (id INT, k INT, u INT, amount NUMERIC(10, 2), note TEXT)")
         perform(own, "COPY", options.rows, options.width)
@@ -68,7 +68,6 @@ if __name__ == "__main__":
     parser.add_argument("--rows", type=int, default=5_000_000)
     parser.add_argument("--width", type=int, default=400, help="characters in each row's text")
     parser.add_argument("--nodes", type=int, default=3)
-    parser.add_argument("--postgres", required=True, help="the URL of a server on this machine")
     arguments = parser.parse_args()
     print("| way | to MyNode, seconds | back, seconds | MiB |\n|---|--:|--:|--:|")
     for each in WAYS:

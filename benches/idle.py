@@ -12,6 +12,7 @@ from pathlib import Path
 from subprocess import DEVNULL, Popen
 
 import trio
+from servers import children, processor_s
 
 import mynode.trio
 from mynode.base.errors import MyNodeError
@@ -38,11 +39,6 @@ async def first_answer(address: str) -> None:
                 return
 
 
-def processor_s(process: Path) -> float:
-    """By the clock that `clock_getcpuclockid` would return, which also counts threads that have ended."""
-    return time.clock_gettime(~int(process.name) << 3 | 2)
-
-
 async def work(addresses: list[str]) -> None:
     for address in addresses:
         async with mynode.trio.connect(address) as client:
@@ -50,12 +46,12 @@ async def work(addresses: list[str]) -> None:
                 await client.execute(sql)
 
 
-def report_idle(nodes: list[Path]) -> None:
+def report_idle(nodes: list[int]) -> None:
     time.sleep(2)
     before = {node: processor_s(node) for node in nodes}
     time.sleep(IDLE_S)
     for node, began_s in before.items():
-        sizes_kib = re.findall(r"\n[RP]ss: +(\d+)", (node / "smaps_rollup").read_text())
+        sizes_kib = re.findall(r"\n[RP]ss: +(\d+)", Path(f"/proc/{node}/smaps_rollup").read_text())
         resident, share = (int(size) * 1024 / 1e6 for size in sizes_kib)
         used = (processor_s(node) - began_s) / IDLE_S
         sys.stdout.write(f"{used:.2%} of a core, {resident:.1f} MB resident, {share:.1f} MB proportional\n")
@@ -78,7 +74,7 @@ def running(title: str, commands: list[list[str]], address: str) -> Iterator[lis
 
 
 if __name__ == "__main__":
-    port = free_addresses(1)[0].port
+    port = free_addresses(1)[0].port + 2
     addresses = [f"127.0.0.1:{port + offset}" for offset in range(5)]
     with tempfile.TemporaryDirectory() as directory:
         cluster = ["cluster", f"--base-port={port}", f"--data-dir={directory}"]
@@ -86,9 +82,8 @@ if __name__ == "__main__":
             pass
         with running("mynode cluster, restart", [cluster], addresses[0]) as (launcher,):
             trio.run(work, addresses)
-            statuses = Path("/proc").glob("[0-9]*/status")
-            report_idle([path.parent for path in statuses if f"PPid:\t{launcher}\n" in path.read_text()])
+            report_idle(children(launcher))
         separate = [["node", f"--config={path}"] for path in sorted(Path(directory).rglob("node*.toml"))]
         with running("five times mynode node", separate, addresses[0]) as pids:
             trio.run(work, addresses)
-            report_idle([Path(f"/proc/{pid}") for pid in pids])
+            report_idle(pids)

@@ -11,21 +11,18 @@ import argparse
 import os
 import re
 import shutil
-import signal
-import subprocess
 import sys
-import tempfile
-import time
-from collections.abc import Iterator, Mapping, Sequence
-from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext, suppress
+from collections.abc import Iterator, Mapping
+from contextlib import AbstractContextManager, ExitStack, contextmanager, nullcontext
 from dataclasses import dataclass, replace
 from html import escape
 from pathlib import Path
 from statistics import median
 from typing import Final
-from urllib.request import urlopen
 
-SOURCE: Final = Path(__file__).resolve().parent.parent / "src"
+import servers
+
+SOURCE: Final = servers.CHECKOUT / "src"
 POSTGRESQL: Final = "PostgreSQL"
 MYNODE: Final = "MyNode"
 WORKLOADS: Final = (
@@ -42,8 +39,6 @@ SYSBENCH_ROWS: Final = 50_000
 ENDLESS_QUERY: Final = (
     "SELECT count(*) FROM generate_series(1, 99999) AS a, generate_series(1, 99999) AS b WHERE md5(a || '/' || b) < '1'"
 )
-_POSTGRES_USER: Final = "postgres" if os.geteuid() == 0 else None
-"""PostgreSQL refuses to run as root."""
 
 
 @dataclass(frozen=True)
@@ -61,11 +56,11 @@ class Target:
 
     def run(self, *command: str) -> str:
         """The output of a client of libpq."""
-        return _run(*command, env=self._environment)
+        return servers.run(*command, env=self._environment)
 
     def long_query(self) -> AbstractContextManager[int]:
         """One more client keeps the server computing."""
-        return _process("psql", "--no-psqlrc", f"--command={ENDLESS_QUERY}", env=self._environment)
+        return servers.process("psql", "--no-psqlrc", f"--command={ENDLESS_QUERY}", env=self._environment)
 
     def sysbench(self, test: str, *arguments: str, rows: int = SYSBENCH_ROWS) -> str:
         place = f"--pgsql-host=127.0.0.1 --pgsql-port={self.port} --pgsql-user={self.name} --pgsql-db={self.name}"
@@ -93,82 +88,18 @@ def program_of(workload: str) -> str:
     return "sysbench" if workload.startswith("oltp") else "pgbench"
 
 
-def _run(*command: str, env: Mapping[str, str] | None = None, user: str | None = None) -> str:
-    done = subprocess.run(command, env=env, user=user, cwd="/", capture_output=True, text=True, check=False)
-    if done.returncode:
-        sys.exit(f"{' '.join(command)} failed:\n{done.stdout}{done.stderr}")
-    return done.stdout
-
-
-@contextmanager
-def _process(*command: str, env: Mapping[str, str] | None = None, user: str | None = None) -> Iterator[int]:
-    quiet = subprocess.DEVNULL
-    with subprocess.Popen(command, env=env, user=user, cwd="/", stdout=quiet, stderr=quiet) as process:
-        try:
-            yield process.pid
-        finally:
-            process.send_signal(signal.SIGINT)
-
-
-def _attempts(what: str) -> Iterator[None]:
-    for _ in range(300):
-        yield
-        time.sleep(0.2)
-    sys.exit(f"{what} did not start; is its port in use?")
-
-
 @contextmanager
 def postgresql(port: int, standbys: int = 4) -> Iterator[tuple[Target, int]]:
     """The primary, and its process id."""
-    programs, user = Path(_run("pg_config", "--bindir").strip()), _POSTGRES_USER
-    with tempfile.TemporaryDirectory() as directory, ExitStack() as servers:
-        if user is not None:
-            shutil.chown(directory, user)
-
-        def start(number: int) -> int:
-            quorum = ["-c", "synchronous_standby_names=ANY 2 (*)"] if standbys else []
-            options = ["-D", f"{directory}/{number}", "-p", str(port + number), "-k", directory, *quorum]
-            return servers.enter_context(_process(f"{programs}/postgres", *options, user=user))
-
-        _run(f"{programs}/initdb", "-D", f"{directory}/0", "-U", "postgres", "-A", "trust", "--no-sync", user=user)
-        pid, place = start(0), ("-h", "127.0.0.1", "-p", str(port), "-U", "postgres")
-        for _ in _attempts(POSTGRESQL):
-            if subprocess.run([f"{programs}/pg_isready", "-q", *place], check=False).returncode == 0:
-                break
-        for number in range(1, standbys + 1):
-            _run(f"{programs}/pg_basebackup", *place, "-RN", "-c", "fast", "-D", f"{directory}/{number}", user=user)
-            start(number)
+    with servers.postgresql(port, standbys) as pid:
         yield Target(port, "postgres"), pid
 
 
 @contextmanager
-def mynode(source: Path, port: int, nodes: int = 5, *, has_leases: bool = False) -> Iterator[tuple[Target, int]]:
-    """The leader of a cluster that runs this source tree, and the process id of the cluster's launcher."""
-    with tempfile.TemporaryDirectory() as directory:
-        options = f"--nodes {nodes} --base-port {port} --data-dir {directory}/data".split()
-        variables = (
-            os.environ | {"PYTHONPATH": str(source.resolve())} | ({"MYNODE_LEASE_READS": "true"} if has_leases else {})
-        )
-        with _process(python_of(source.resolve().parent), "-m", "mynode", "cluster", *options, env=variables) as pid:
-            yield Target(leader(range(port, port + nodes)), "mynode"), pid
-
-
-def python_of(checkout: Path) -> str:
-    """The checkout's own Python, which has its libraries; this one if it has none."""
-    own = checkout / ".venv" / "bin" / "python"
-    return str(own) if own.exists() else sys.executable
-
-
-def leader(ports: Sequence[int]) -> int:
-    def leads(port: int) -> bool:
-        with urlopen(f"http://127.0.0.1:{port}/metrics", timeout=10) as response:
-            return b"\nmynode_raft_is_leader 1" in response.read()
-
-    for _ in _attempts(MYNODE):
-        with suppress(OSError):  # not all nodes listen yet
-            if leaders := list(filter(leads, ports)):
-                break
-    return leaders[0]
+def mynode(source: Path, port: int, nodes: int = 5, **settings: str) -> Iterator[tuple[Target, list[int]]]:
+    """The leader of a cluster that runs this directory `src`, and the process ids of its nodes."""
+    with servers.mynode(source.resolve().parent, port, nodes, **settings) as cluster:
+        yield Target(cluster.leader_port, "mynode"), cluster.nodes
 
 
 def table(rates: Mapping[str, Mapping[str, float]]) -> str:
@@ -209,15 +140,16 @@ def main(arguments: argparse.Namespace) -> None:
         port = arguments.port
         targets = {POSTGRESQL: running.enter_context(postgresql(port))[0]}
         if arguments.before is not None:
-            targets["before"] = running.enter_context(mynode(arguments.before, port + 5))[0]
-        targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 10))[0]
+            targets["before"] = running.enter_context(mynode(arguments.before, port + 7))[0]
+        targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 14))[0]
         if arguments.variants:  # Each has its own cluster, because a leader learns whether delaying COMMITs pays.
-            targets["`lease_reads`"] = running.enter_context(mynode(arguments.source, port + 15, has_leases=True))[0]
-            weak = running.enter_context(mynode(arguments.source, port + 20))[0]
+            leased = mynode(arguments.source, port + 21, lease_reads="true")
+            targets["`lease_reads`"] = running.enter_context(leased)[0]
+            weak = running.enter_context(mynode(arguments.source, port + 28))[0]
             targets["READ COMMITTED"] = replace(weak, options=r"-c default_transaction_isolation=read\ committed")
-            other = running.enter_context(mynode(arguments.source, port + 25))[0]
-            targets["at a follower"] = replace(other, port=port + 25 + (other.port == port + 25))
-            targets["one node"] = running.enter_context(mynode(arguments.source, port + 30, nodes=1))[0]
+            other = running.enter_context(mynode(arguments.source, port + 35))[0]
+            targets["at a follower"] = replace(other, port=port + 35 + (other.port == port + 35))
+            targets["one node"] = running.enter_context(mynode(arguments.source, port + 42, nodes=1))[0]
         for target in targets.values():
             target.load(set(map(program_of, workloads)))
         rates = {}
@@ -244,5 +176,5 @@ if __name__ == "__main__":
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
     parser.add_argument("--chart", type=Path, help="where to write a chart in SVG")
-    parser.add_argument("--port", type=int, default=9701, help="the first of 31 free ports")
+    parser.add_argument("--port", type=int, default=9701, help="the first of 43 free ports")
     main(parser.parse_args())

@@ -1,6 +1,6 @@
 """Ordinary work on a large table, on three nodes with 512 MiB each, beside one PostgreSQL process. For Linux.
 
-    python benches/size.py --rows 1000000 10000000 --postgres postgresql://postgres@127.0.0.1:5432/postgres
+    python benches/size.py --rows 1000000 10000000
 
 Each statement is one transaction. Meanwhile, bystanders at every node read and write another table. Prints a Markdown
 table for each number of rows. Exits with 1 if a result is wrong, or if the nodes held an election.
@@ -12,7 +12,6 @@ from __future__ import annotations
 import argparse
 import json
 import os
-import subprocess
 import sys
 import threading
 import time
@@ -26,8 +25,8 @@ from typing import Any, Final
 from urllib.request import urlopen
 
 import psycopg
-from psycopg.conninfo import make_conninfo
-from tpch import Server, connected, postgres
+from servers import CHECKOUT, connected, mynode, processor_s
+from tpch import Server, postgres
 
 from mynode.testing.cluster import free_addresses
 
@@ -58,7 +57,7 @@ Connection = psycopg.Connection[Any]
 
 
 def cpu_s(pids: Sequence[int]) -> float:
-    return sum(time.clock_gettime(~pid << 3 | 2) for pid in pids)
+    return sum(map(processor_s, pids))
 
 
 def take_peak_mib(pid: int) -> int:
@@ -140,20 +139,12 @@ def bare_syncs() -> Iterator[list[float]]:
 @contextmanager
 def nodes(options: argparse.Namespace) -> Iterator[tuple[list[int], list[int], Path]]:
     """Yields the ports, the process ids and the directory."""
-    with ExitStack() as stack:
-        directory, port = stack.enter_context(TemporaryDirectory()), free_addresses(1)[0].port
-        command = ["cluster", f"--nodes={options.nodes}", f"--base-port={port}", f"--data-dir={directory}"]
-        environment = os.environ | {"MYNODE_MAX_MEMORY": "512MiB", "MYNODE_LOG_LEVEL": "warning"}
-        launcher = stack.enter_context(
-            subprocess.Popen([sys.executable, "-m", "mynode", *command], env=environment, stdout=sys.stderr)
-        )
-        stack.callback(launcher.terminate)
-        ports = list(range(port, port + options.nodes))
-        for each in ports:
-            with connected(url_of(each)) as connection:
-                connection.execute("SELECT 1")
-        children = Path(f"/proc/{launcher.pid}/task").glob("*/children")
-        yield ports, [int(child) for path in children for child in path.read_text().split()], Path(directory)
+    port = free_addresses(1)[0].port + 2
+    with (
+        TemporaryDirectory() as directory,
+        mynode(CHECKOUT, port, options.nodes, directory=Path(directory), max_memory="512MiB") as cluster,
+    ):
+        yield list(range(port, port + options.nodes)), cluster.nodes, Path(directory)
 
 
 def url_of(port: int) -> str:
@@ -167,8 +158,7 @@ def term(port: int) -> int:
 
 def beside(server: Server, name: str, rows: int, options: argparse.Namespace) -> str:
     """PostgreSQL's CPU time for the work, and the longest wait of as many bystanders."""
-    url = make_conninfo(options.postgres, dbname=server.connection.info.dbname)
-    with bystanders([url] * options.nodes, options.pause) as waits:
+    with bystanders([server.connection.info.dsn] * options.nodes, options.pause) as waits:
         used_s, _ = server.measure(partial(perform, name=name, rows=rows, width=options.width))
     server.connection.execute("CHECKPOINT")  # Or its writes would disturb the next measurement.
     return f"{used_s:.1f} | {1000 * max(waits):.0f}"
@@ -178,7 +168,7 @@ def measure(rows: int, options: argparse.Namespace) -> bool:
     with ExitStack() as stack:
         ports, pids, directory = stack.enter_context(nodes(options))
         own = stack.enter_context(connected(url_of(ports[0])))
-        other = stack.enter_context(postgres(options.postgres)) if options.postgres else None
+        other = None if options.alone else stack.enter_context(postgres("shared_buffers=512MB"))
         for connection in [own] + ([other.connection] if other else []):
             connection.execute("CREATE TABLE other (id INT PRIMARY KEY, v INT)")
             connection.execute("INSERT INTO other SELECT generate_series(0, 8), 0")
@@ -217,6 +207,6 @@ if __name__ == "__main__":
     parser.add_argument(
         "--work", nargs="+", choices=[*WORK, EXPIRY], default=list(WORK), help="later steps need earlier ones"
     )
-    parser.add_argument("--postgres", help="the URL of a server on this machine")
+    parser.add_argument("--alone", action="store_true", help="without PostgreSQL")
     arguments = parser.parse_args()
     sys.exit(not all([measure(rows, arguments) for rows in arguments.rows]))  # noqa: C419

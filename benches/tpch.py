@@ -11,10 +11,8 @@ from __future__ import annotations
 
 import argparse
 import json
-import os
 import subprocess
 import sys
-import time
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from dataclasses import dataclass
@@ -25,12 +23,13 @@ from itertools import islice
 from operator import itemgetter
 from pathlib import Path
 from statistics import geometric_mean
-from tempfile import TemporaryDirectory, gettempdir
+from tempfile import gettempdir
 from typing import Any, Final
 
 import psycopg
-from postgres import postgresql, python_of
 from psycopg.pq.abc import PGresult
+from servers import connected, postgresql, processor_s
+from servers import mynode as cluster_of
 
 from mynode.testing.cluster import free_addresses
 
@@ -47,7 +46,6 @@ KEYS: Final = {
 INDEXES: Final = ("lineitem (l_partkey, l_suppkey)", "orders (o_custkey)")
 ROWS_PER_WRITE: Final = 1_000
 COMPARED_ROWS: Final = 50_000
-START_S: Final = 120
 SAME: Final = "same"
 
 DUCKDB: Final = Path(sys.prefix, "duckdb")
@@ -69,10 +67,9 @@ class Server:
 
     def measure(self, work: Callable[[psycopg.Connection[Any]], Any]) -> tuple[float, Any]:
         """The seconds of CPU that all threads of the process use during the work, and the work's result."""
-        clock = ~self.pid << 3 | 2  # what `clock_getcpuclockid` returns
-        before = time.clock_gettime(clock)
+        before = processor_s(self.pid)
         result = work(self.connection)
-        return time.clock_gettime(clock) - before, result
+        return processor_s(self.pid) - before, result
 
 
 def generated(options: argparse.Namespace) -> Path:
@@ -88,41 +85,24 @@ def generated(options: argparse.Namespace) -> Path:
 
 
 @contextmanager
-def postgres() -> Iterator[Server]:
-    with postgresql(free_addresses(1)[0].port, standbys=0) as (target, _):
-        target.run("createdb", "--template=template0", "--locale=C", "tpch")
-        with connected(f"postgresql://{target.name}@127.0.0.1:{target.port}/tpch") as connection:
-            connection.execute("SET max_parallel_workers_per_gather = 0; SET jit = off")
-            yield Server(connection, connection.info.backend_pid)
+def postgres(*settings: str) -> Iterator[Server]:
+    port = free_addresses(1)[0].port
+    with (
+        postgresql(port, 0, "max_parallel_workers_per_gather=0", "jit=off", *settings),
+        connected(f"postgresql://postgres@127.0.0.1:{port}/postgres") as connection,
+    ):
+        yield Server(connection, connection.info.backend_pid)
 
 
 @contextmanager
 def mynode(source: Path, timeout_s: int, keep: Path | None = None, port: int | None = None) -> Iterator[Server]:
-    with ExitStack() as stack:
-        directory = keep or stack.enter_context(TemporaryDirectory())
-        port = port or free_addresses(1)[0].port
-        command = ["cluster", "--nodes=1", f"--base-port={port}", f"--data-dir={directory}"]
-        environment = os.environ | {"PYTHONPATH": str(source / "src"), "MYNODE_LOG_LEVEL": "warning"}
-        launcher = stack.enter_context(
-            subprocess.Popen([python_of(source), "-m", "mynode", *command], env=environment, stdout=subprocess.DEVNULL)
-        )
-        stack.callback(launcher.terminate)
-        connection = stack.enter_context(connected(f"postgresql://mynode@127.0.0.1:{port}/mynode"))
+    port = port or free_addresses(1)[0].port + 2
+    with (
+        cluster_of(source, port, 1, directory=keep) as cluster,
+        connected(f"postgresql://mynode@127.0.0.1:{port}/mynode") as connection,
+    ):
         connection.execute(f"SET statement_timeout = '{timeout_s}s'")
-        children = Path(f"/proc/{launcher.pid}/task").glob("*/children")
-        (pid,) = (int(child) for path in children for child in path.read_text().split())
-        yield Server(connection, pid)
-
-
-def connected(url: str) -> psycopg.Connection[Any]:
-    deadline = time.monotonic() + START_S
-    while True:
-        try:
-            return psycopg.connect(url, autocommit=True, prepare_threshold=None)
-        except psycopg.OperationalError:
-            if time.monotonic() > deadline:
-                raise
-            time.sleep(0.2)
+        yield Server(connection, *cluster.nodes)
 
 
 def copy_in(table: str, lines: Iterator[bytes], connection: psycopg.Connection[Any]) -> None:

@@ -16,7 +16,7 @@ SOURCES = sorted(
     if "generated" not in path.parts
 )
 TESTS = sorted(set((ROOT / "tests").rglob("*.py")) - set(SOURCES))
-BENCHES = sorted((ROOT / "benches").glob("*.py"))
+BENCHES = sorted((ROOT / "benches").rglob("*.py"))
 DOCUMENTS = [ROOT / "README.md", ROOT / "CONTRIBUTING.md", ROOT / "SECURITY.md", *sorted((ROOT / "docs").rglob("*.md"))]
 
 AT_MOST = {

@@ -1,6 +1,6 @@
-"""The processor time of a copy of a database and of a search for the nearest vectors, beside PostgreSQL with pgvector.
+"""The processor time of a search for the nearest vectors, beside PostgreSQL with pgvector.
 
-    python benches/copies_and_search.py [--rows 100000] [--dimensions 768] [--hnsw]
+    python benches/vectors.py [--rows 100000] [--dimensions 768] [--hnsw]
 
 Each server runs alone on one node, and the time of all its processes counts. `pg_config` must be on the PATH.
 """
@@ -8,57 +8,34 @@ Each server runs alone on one node, and the time of all its processes counts. `p
 from __future__ import annotations
 
 import argparse
-import os
 import struct
 import sys
 from collections.abc import Callable, Iterator
-from contextlib import suppress
-from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
 import psycopg
 from postgres import SOURCE, Target, mynode, postgresql
+from servers import family_s
 
-TABLES: Final = 30
 OPERATORS: Final = {"cosine": "<=>", "L2": "<->", "inner product": "<#>"}
 _RANDOM: Final = np.random.default_rng(1)
 
 type Figures = Iterator[tuple[str, float]]
 
 
-def processor_seconds(pid: int) -> float:
-    """What a process and its descendants have used so far, including those that have ended."""
-    with suppress(FileNotFoundError, ProcessLookupError):
-        ticks = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[11:15]
-        children = [each for path in Path(f"/proc/{pid}/task").glob("*/children") for each in path.read_text().split()]
-        return sum(map(int, ticks)) / os.sysconf("SC_CLK_TCK") + sum(processor_seconds(int(each)) for each in children)
-    return 0
-
-
 def milliseconds(pid: int, work: Callable[[int], object], runs: int) -> float:
     """For each run, after one that does not count."""
     work(runs)
-    before = processor_seconds(pid)
+    before = family_s(pid)
     for number in range(runs):
         work(number)
-    return 1_000 * (processor_seconds(pid) - before) / runs
+    return 1_000 * (family_s(pid) - before) / runs
 
 
-def connect(target: Target, database: str | None = None) -> psycopg.Connection[Any]:
-    place = f"host=127.0.0.1 port={target.port} user={target.name} dbname={database or target.name}"
+def connect(target: Target) -> psycopg.Connection[Any]:
+    place = f"host=127.0.0.1 port={target.port} user={target.name} dbname={target.name}"
     return psycopg.connect(place, autocommit=True, options="-c max_parallel_workers_per_gather=0")
-
-
-def copies(target: Target, pid: int) -> Figures:
-    with connect(target) as admin:
-        admin.execute("CREATE DATABASE source")
-        with connect(target, "source") as source:
-            for number in range(TABLES):
-                columns = f"id serial PRIMARY KEY, name text UNIQUE, parent int REFERENCES t{max(number - 1, 0)}"
-                source.execute(f"CREATE TABLE t{number} ({columns}, at timestamptz DEFAULT now())")
-        copy = "CREATE DATABASE copy{} TEMPLATE source"
-        yield f"copy {TABLES} empty tables", milliseconds(pid, lambda number: admin.execute(copy.format(number)), 20)
 
 
 def searches(target: Target, pid: int, options: argparse.Namespace) -> Figures:
@@ -80,7 +57,7 @@ def searches(target: Target, pid: int, options: argparse.Namespace) -> Figures:
         connection.execute(
             f"CREATE TABLE item (id int PRIMARY KEY, kind int, body text, embedding vector({dimensions}))"
         )
-        before = processor_seconds(pid)
+        before = family_s(pid)
         with connection.cursor().copy("COPY item FROM STDIN (FORMAT binary)") as copy:
             copy.set_types(["int4", "int4", "text", "bytea"])
             for number in range(rows):
@@ -89,10 +66,10 @@ def searches(target: Target, pid: int, options: argparse.Namespace) -> Figures:
                     (number, number % 10, f"text {number} " * 20, struct.pack(">hh", dimensions, 0) + numbers)
                 )
         connection.execute("VACUUM ANALYZE item")
-        yield f"load {rows:,} vectors", 1_000 * (processor_seconds(pid) - before)
-        before = processor_seconds(pid)
+        yield f"load {rows:,} vectors", 1_000 * (family_s(pid) - before)
+        before = family_s(pid)
         search("<=>")
-        yield "the first search", 1_000 * (processor_seconds(pid) - before)
+        yield "the first search", 1_000 * (family_s(pid) - before)
         for name, operator in OPERATORS.items():
             yield f"ten nearest by {name}", milliseconds(pid, lambda _, by=operator: search(by), runs)
         yield "cosine, in a tenth of the rows", milliseconds(pid, lambda _: search("<=>", "WHERE kind = 3"), runs)
@@ -100,22 +77,22 @@ def searches(target: Target, pid: int, options: argparse.Namespace) -> Figures:
             yield f"update {count}, then cosine", milliseconds(pid, lambda _, n=count: (change(n), search("<=>")), runs)
         if options.hnsw:
             connection.execute("SET maintenance_work_mem = '1GB'")
-            before = processor_seconds(pid)
+            before = family_s(pid)
             connection.execute("CREATE INDEX ON item USING hnsw (embedding vector_cosine_ops)")
-            yield "create an hnsw index", 1_000 * (processor_seconds(pid) - before)
+            yield "create an hnsw index", 1_000 * (family_s(pid) - before)
             connection.execute("SET enable_seqscan = off")  # PostgreSQL does not count the time for long values.
             yield "cosine with that index", milliseconds(pid, lambda _: search("<=>"), runs)
             yield "update 1 with that index", milliseconds(pid, lambda _: change(1), runs)
 
 
 def main(options: argparse.Namespace) -> None:
-    results = []
-    for server in (postgresql(options.port, standbys=0), mynode(SOURCE, options.port + 1, nodes=1)):
-        with server as (target, pid):
-            results.append(dict([*copies(target, pid), *searches(target, pid, options)]))
+    with postgresql(options.port, standbys=0) as (target, pid):
+        peer = dict(searches(target, pid, options))
+    with mynode(SOURCE, options.port + 3, nodes=1) as (target, (pid,)):
+        own = dict(searches(target, pid, options))
     sys.stdout.write("| ms of processor time | PostgreSQL | MyNode | ratio |\n|---|--:|--:|--:|\n")
-    for name, theirs in results[0].items():
-        ours = results[1][name]
+    for name, theirs in peer.items():
+        ours = own[name]
         sys.stdout.write(f"| {name} | {theirs:,.1f} | {ours:,.1f} | {ours / max(theirs, 0.1):.2f} |\n")
 
 
