@@ -73,6 +73,31 @@ class Vector(ZeroBased):
     __slots__ = ()
 
 
+class Expanded(list[Any]):
+    """An array of one dimension that its only owner changes in place. Only functions that say so accept it."""
+
+    __slots__ = ("_length",)
+
+    def __init__(self, array: Array) -> None:
+        super().__init__(array)
+        self._length = _length(array)
+
+    def put(self, subscript: int, value: Value) -> bool:
+        """Replace an element, or add one at the end. Returns False instead if it cannot, or would be too large."""
+        count, length = len(self), self._length + (1 if type(value) is int else _length(value))
+        if 0 < subscript <= count:
+            length -= 1 if type(old := self[subscript - 1]) is int else _length(old)
+            if length > MAX_ROW_BYTES:
+                return False
+            self[subscript - 1] = value
+        elif subscript == count + 1 <= MAX_ELEMENTS and length <= MAX_ROW_BYTES:
+            self.append(value)
+        else:
+            return False
+        self._length = length
+        return True
+
+
 def first_number(array: Array) -> int:
     """The subscript of the first element."""
     return 0 if isinstance(array, ZeroBased) else 1
@@ -82,7 +107,7 @@ def dimensions(array: Array) -> tuple[int, ...]:
     """The length of each dimension. An empty array has none."""
     lengths: list[int] = []
     part: Value = array
-    while isinstance(part, tuple) and part:
+    while isinstance(part, (tuple, Expanded)) and part:
         lengths.append(len(part))
         part = part[0]
     return tuple(lengths)

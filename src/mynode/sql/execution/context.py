@@ -215,6 +215,7 @@ class ExecutionContext(Struct):
         self.drop_memoized()
         if self.routines is not None:
             self.routines.activation.effects += 1
+            self.routines.activation.changes += 1
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""

@@ -18,6 +18,7 @@ import marshal
 import math
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from contextlib import contextmanager
 from dataclasses import replace
 from functools import lru_cache
 from itertools import count
@@ -424,9 +425,8 @@ class PythonSource:
         if expression.operand is None:
             return _Code(self._branches(expression), nullable)
         operand, name = self.value(expression.operand).text, self.temporary()
-        self._known_values[expression.id] = name
-        rest = self._branches(expression)
-        del self._known_values[expression.id]
+        with self.naming(expression.id, name):
+            rest = self._branches(expression)
         return _Code(f"(({name} := {operand}), {rest})[1]", nullable)
 
     def _branches(self, expression: Case) -> str:
@@ -511,6 +511,13 @@ class PythonSource:
         return f"(({key} := {look_up.key}) is not None and {key} not in {look_up.members})"
 
     # --- names and functions ------------------------------------------------------------------------------------------
+
+    @contextmanager
+    def naming(self, id_: int, name: str) -> Iterator[None]:
+        """A block in which the `CaseValue` with this id is a local variable."""
+        self._known_values[id_] = name
+        yield
+        del self._known_values[id_]
 
     def temporary(self) -> str:
         """An unused local name."""

@@ -33,6 +33,7 @@ from mynode.values.arrays import (
     MAX_DIMENSIONS,
     MAX_ELEMENTS,
     Array,
+    ZeroBased,
     dimensions,
     elements,
     first_number,
@@ -138,6 +139,12 @@ def element_at(array: Array, *subscripts: int) -> Value:
     return None if isinstance(part, tuple) else part
 
 
+def _element(array: Array, subscript: int) -> Value:
+    """`element_at` for one subscript."""
+    ordinal = subscript if isinstance(array, ZeroBased) else subscript - 1
+    return found if 0 <= ordinal < len(array) and not isinstance(found := array[ordinal], tuple) else None
+
+
 def with_element(array: Array | None, value: Value, subscript: int | None) -> Array:
     """The array after `array[subscript] = value`. It grows if necessary, with NULLs in the gap."""
     _check_one_dimension(array)
@@ -217,6 +224,14 @@ def lower(array: Array, dimension: int) -> int | None:
 def upper(array: Array, dimension: int) -> int | None:
     size = length(array, dimension)
     return None if size is None else size + first_number(array) - 1
+
+
+def _cardinality(array: Array) -> int:
+    return prod(dimensions(array)) if array else 0
+
+
+READ_IN_PLACE: Final[tuple[Implementation, ...]] = (_element, length, lower, upper, _cardinality)
+"""They accept an `Expanded` array, and their time does not depend on its length."""
 
 
 def position(array: Array | None, value: Value, start: int | None = 1) -> int | None:
@@ -453,7 +468,7 @@ ARRAY_FUNCTIONS: Final = (
         returning("generate_subscripts", (ANY_ARRAY, INTEGER, *more), (("generate_subscripts", INTEGER),), subscripts)
         for more in ((), (BOOLEAN,))
     ),
-    Function("cardinality", (ANY_ARRAY,), INTEGER, lambda array: prod(dimensions(array)) if array else 0),
+    Function("cardinality", (ANY_ARRAY,), INTEGER, _cardinality),
     Function("array_ndims", (ANY_ARRAY,), INTEGER, lambda array: len(dimensions(array)) or None, nullable=True),
     Function(
         "array_dims",
@@ -483,7 +498,9 @@ ARRAY_FUNCTIONS: Final = (
 def subscript(array: SqlType, count: int) -> Function:
     """The function for `array[i][j]…` with `count` subscripts."""
     element = array.element or array
-    return Function("subscript", (array, *(INTEGER,) * count), element.base, element_at, nullable=True)
+    return Function(
+        "subscript", (array, *(INTEGER,) * count), element.base, _element if count == 1 else element_at, nullable=True
+    )
 
 
 @interned

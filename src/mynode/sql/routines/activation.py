@@ -35,7 +35,7 @@ from mynode.sql.routines.events import Events
 from mynode.sql.syntax import ast
 
 if TYPE_CHECKING:
-    from mynode.sql.routines.frames import Frame
+    from mynode.sql.routines.frames import Frame, Known
     from mynode.sql.routines.invocation import Instance
     from mynode.sql.routines.plpgsql.cursors import RoutineCursor
     from mynode.sql.routines.segments import Rest
@@ -56,13 +56,14 @@ class Activation:
         altering: the tables whose definition a running statement changes.
         allowed: the routines whose privileges were checked, each with the role.
         effects: counts notices, calls of VOLATILE routines, their writes, and changes of settings.
+        changes: counts the effects after which a name in a routine may have another meaning.
         kept: like `ExecutionContext.kept`, for what all its statements share.
         memory: counts the rows that routines hold, and has their temporary file.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
 
     __slots__ = (
-        "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changing",
+        "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changes", "changing",
         "cursors", "effects", "frames", "kept", "memory", "resumed", "transaction", "trigger_depth",
     )  # fmt: skip
 
@@ -75,7 +76,7 @@ class Activation:
         self.allowed: set[tuple[int, str]] = set()
         self.kept: dict[object, object] = {}
         self.memory = Memory()
-        self.effects = self.trigger_depth = 0
+        self.effects = self.changes = self.trigger_depth = 0
         self.resumed: tuple[Instance, Rest] | None = None
         self._notices: list[Notice] = []
         self._notice_chars = self._left_out = 0
@@ -118,13 +119,18 @@ def in_use(table: Table) -> ObjectInUseError:
 
 
 class Running:
-    """One running statement that calls functions or fires triggers."""
+    """One running statement that calls functions or fires triggers.
 
-    __slots__ = ("activation", "events")
+    Attributes:
+        known: what the last call of each routine has used, and in which circumstances.
+    """
+
+    __slots__ = ("activation", "events", "known")
 
     def __init__(self, activation: Activation, memory: Memory) -> None:
         self.activation = activation
         self.events = Events(memory)
+        self.known: dict[Instance, tuple[object, Known]] = {}
 
 
 def running_in(context: ExecutionContext) -> Running:

@@ -7,6 +7,7 @@ runs beside a migration, plans again only the statements that use what has chang
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from typing import Any
 
 from mynode.base.frozen import Frozen
@@ -53,13 +54,22 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> 
     return value
 
 
-class Simple(Frozen):
-    """An expression that needs no query."""
+class Simple:
+    """An expression that needs no query.
 
-    compute: Callable[[ExecutionContext], Row]
-    type: SqlType
-    whole: SqlType
-    needs: Needs
+    Attributes:
+        steps: what PL/pgSQL has compiled it to, by the type that takes its value.
+    """
+
+    def __init__(self, value: Expression, needs: Needs) -> None:
+        self.value, self.needs = value, needs
+        self.type, self.whole = value.type, whole_type(value)
+        self.steps: dict[object, Callable[..., Any]] = {}
+
+    @cached_property
+    def compute(self) -> Callable[[ExecutionContext], Row]:
+        """Returns a row of its value."""
+        return Compiler().values((self.value,))
 
 
 class Compiled(Frozen):
@@ -78,7 +88,7 @@ def compile_expression(sql: Sql, types: Sequence[SqlType], catalog: Catalog) -> 
     finally:
         SEARCHED.reset(token)
     needs = Needs(tuple(tables.needs.values()))
-    simple = None if value is None else Simple(Compiler().values((value,)), value.type, whole_type(value), needs)
+    simple = None if value is None else Simple(value, needs)
     return Compiled(simple, reliance_of(sql.text, sql.parsed.ast, tables, searched, uses_routines=True))
 
 

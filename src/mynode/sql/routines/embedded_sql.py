@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence
 from contextlib import AbstractContextManager
 from functools import cached_property
 from typing import Any, Final, TypeAlias
@@ -69,6 +69,11 @@ class Sql:
         if self.wants_keys and isinstance(tree, ast.Query) and isinstance(tree.body, ast.Select):
             tree = replace(tree, with_keys=True)
         return parsed_from(text, tree)
+
+    @cached_property
+    def mentioned(self) -> Collection[int]:
+        """Like `slots`, but it does not parse the text, and so can have more."""
+        return {*self.names.values(), *range(self._parameters if "$" in self.text else 0)}
 
     @cached_property
     def slots(self) -> tuple[int, ...]:

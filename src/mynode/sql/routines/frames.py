@@ -4,8 +4,8 @@ Each variable has a slot, and is a parameter for the engine: `total + NEW.price`
 statement is planned once for all values. It is planned again if what it uses changes, or if a `record` has another
 type. An expression without sub-queries is only compiled, which makes it several times as fast.
 
-Finding a plan takes longer than most expressions do. So the calls of a routine share what they have found (`_Known`),
-while the catalog, the role and the settings are the same. A call checks these when it begins, and after each effect.
+Finding a plan takes longer than most expressions do. So the calls of a routine share what they have found (`Known`),
+while the catalog, the role and the settings are the same. A call checks these when it begins, and after each change.
 """
 
 from __future__ import annotations
@@ -16,7 +16,7 @@ from contextlib import contextmanager
 from dataclasses import replace as changed
 from functools import partial
 from operator import itemgetter
-from typing import TYPE_CHECKING, Final, TypeAlias, TypeGuard
+from typing import TYPE_CHECKING, Any, Final, TypeAlias, TypeGuard
 
 from msgspec.structs import replace
 
@@ -43,7 +43,7 @@ from mynode.sql.plan.result import ColumnInfo, Completion
 from mynode.sql.routines import settings
 from mynode.sql.routines.activation import Running, in_use
 from mynode.sql.routines.compiled import Compiled, Simple, compile_expression, keep, kept
-from mynode.sql.routines.data_types import DataType, WrittenType, plans_of, written_type
+from mynode.sql.routines.data_types import DataType, plans_of
 from mynode.sql.routines.embedded_sql import LONGEST_TEXT_SHOWN, Sql, only_expression, parameters_of
 from mynode.sql.syntax import ast
 from mynode.values.types import Row, SqlType, Value
@@ -55,6 +55,7 @@ Sink: TypeAlias = Callable[[list[Row], Sequence[str], Sequence[SqlType]], None]
 """Takes each batch of a statement's rows, with the names and types of its columns."""
 OPENS: Final = 0
 """As `most`: a query is opened for a cursor, and computes its rows only when `Result.rest` is asked for them."""
+_NO_TABLES: Final[Mapping[str, int]] = {}
 _ON_DATA: Final = ast.DataStatement | ast.Call
 
 
@@ -136,23 +137,24 @@ def _found[T](made: T, sql: Sql, types: Sequence[SqlType]) -> _Found[T]:
     return _Found(made, pick, pick(types))
 
 
-class _Known:
+class Known:
     """What the calls of one routine have looked up, with one catalog, role and set of settings.
 
     Attributes:
         expressions, plans: the role has their privileges.
-        types: those that declarations name, by slot.
+        steps, declared: see `BodyFrame`. They are empty until its first call.
     """
 
-    __slots__ = ("expressions", "plans", "types")
+    __slots__ = ("declared", "expressions", "plans", "steps")
 
     def __init__(self) -> None:
         self.expressions: dict[Sql, _Found[Simple | None]] = {}
         self.plans: dict[Sql, _Found[PreparedStatement]] = {}
-        self.types: dict[int, DataType] = {}
+        self.steps: list[Callable[..., Any]] = []
+        self.declared: list[DataType] = []
 
 
-_NOTHING_KNOWN: Final = _Known()
+_NOTHING_KNOWN: Final = Known()
 
 
 class Frame:
@@ -162,11 +164,11 @@ class Frame:
         values, types: those of its variables, by slot.
         tables: the slots of the transition tables, each an array of rows, by name.
         may_write: false in a routine that is not VOLATILE, and in everything that it calls.
-        line, doing: the line and the kind of the statement that it is running.
+        at: the line and the kind of the statement that it is running.
     """
 
     __slots__ = (
-        "_effects", "_instance", "_is_volatile", "_known", "activation", "context", "doing", "line",
+        "_changes", "_is_volatile", "_known", "_running", "activation", "at", "context", "instance",
         "may_write", "tables", "types", "values",
     )  # fmt: skip
 
@@ -186,44 +188,62 @@ class Frame:
         )
         self.values: list[Value] = []
         self.types: list[SqlType] = []
-        self.tables: Mapping[str, int] = {}
-        self.line = 0
-        self.doing = ""
-        self._instance = instance
+        self.tables: Mapping[str, int] = _NO_TABLES
+        self.at = 0, ""
+        self.instance, self._running = instance, running
         self._known = _NOTHING_KNOWN
-        self._effects = -1
-        """`Activation.effects` when `_known` was looked up."""
+        self._changes = -1
+        """`Activation.changes` when `_known` was looked up."""
 
     def place(self) -> str:
         """Where the routine is, for the context of an error."""
-        title = self._instance.title(self.context)
-        return f"{title} line {self.line} at {self.doing}" if self.line else title + self.doing
+        title, (line, doing) = self.instance.title(self.context), self.at
+        return f"{title} line {line} at {doing}" if line else title + doing
 
-    def declared_type(self, slot: int, written: WrittenType) -> DataType:
-        """The type that the declaration of this variable names."""
-        if (found := self._shared().types.get(slot)) is None:
-            found = self._shared_now().types[slot] = written_type(written, self.context.unrecorded_catalog())
-        return found
+    def enter(self) -> Known:
+        """Begin the call, once its role and settings are in force. Most calls find the same as the one before."""
+        transaction, changes = self.context.transaction, self.activation.changes
+        state = changes, transaction, transaction.view, viewer(), session_context()
+        last = self._running.known.get(self.instance)
+        if last is None or last[0] != state:
+            last = self._running.known[self.instance] = state, self._look_up()
+        self._known, self._changes = last[1], changes
+        return last[1]
 
-    def _shared(self) -> _Known:
-        if self._effects != self.activation.effects:
-            use_usable_path(self.context.unrecorded_catalog())
-            plans, key = plans_of(self.context.unrecorded_catalog()), (self._instance, session_context(), viewer())
-            if (known := plans.get(key)) is None:
-                plans.put(key, len(self._instance.routine.code), known := _Known())
-            self._known, self._effects = known, self.activation.effects
+    def follow(self) -> Known:
+        """What is known now. Call it after anything that may have changed the catalog, the role or the settings."""
+        if self._changes != self.activation.changes:
+            self._changes = self.activation.changes
+            if (known := self._look_up()) is not self._known:
+                self._known = known
+                self._forget()
         return self._known
 
-    def _shared_now(self) -> _Known:
-        """Like `_shared`, for adding to it. Other statements will use that, so it does not rely on `_effects`."""
-        self._effects = -1
-        return self._shared()
+    def _follow_now(self) -> Known:
+        """Like `follow`, for adding to it. Other statements will use that, so it does not rely on `_changes`."""
+        self._changes = -1
+        return self.follow()
+
+    def _look_up(self) -> Known:
+        use_usable_path(catalog := self.context.unrecorded_catalog())
+        plans, key = plans_of(catalog), (self.instance, session_context(), viewer())
+        known: Known | None = plans.get(key)
+        if known is None:
+            plans.put(key, len(self.instance.routine.code), known := Known())
+        return known
+
+    def _forget(self) -> None:
+        """Names may have other meanings from now on."""
+
+    def _parameters(self, sql: Sql) -> Row:
+        """The values of the variables, for this statement or expression."""
+        return tuple(self.values)
 
     # --- expressions --------------------------------------------------------------------------------------------------
 
     def evaluate(self, sql: Sql, *, with_domain: bool = False) -> tuple[Value, SqlType]:
         """The value of an expression, and its type."""
-        known = self._known if self._effects == self.activation.effects else self._shared()
+        known = self._known if self._changes == self.activation.changes else self.follow()
         found = known.expressions.get(sql)
         if found is None or found.pick(self.types) != found.types:
             found = self._expression(sql)
@@ -231,15 +251,19 @@ class Frame:
             value, whole = self._queried(sql)
             return value, whole.identity if with_domain else whole.base
         context = self.context
-        context.parameters, context.kept = tuple(self.values), {}
+        context.parameters, context.kept = self._parameters(sql), {}
         return simple.compute(context)[0], simple.whole.identity if with_domain else simple.type
 
     def is_simple(self, sql: Sql) -> bool:
         """Whether `evaluate` needs no query. The types of the variables must never change."""
-        return (self._shared().expressions.get(sql) or self._expression(sql)).made is not None
+        return (self.follow().expressions.get(sql) or self._expression(sql)).made is not None
+
+    def bind(self, sql: Sql) -> Simple | None:
+        """The expression for the present types of the variables. None if it needs a query."""
+        return self._expression(sql).made
 
     def _expression(self, sql: Sql) -> _Found[Simple | None]:
-        found = self._shared_now().expressions[sql] = _found(self._compiled(sql), sql, self.types)
+        found = self._follow_now().expressions[sql] = _found(self._compiled(sql), sql, self.types)
         return found
 
     def _queried(self, sql: Sql) -> tuple[Value, SqlType]:
@@ -271,7 +295,7 @@ class Frame:
             most: a query may stop after this many rows. See also `OPENS`.
             into: takes all rows.
         """
-        return self._execute(sql, tuple(self.values), self.types, self.tables, most, into)
+        return self._execute(sql, self._parameters(sql), self.types, self.tables, most, into)
 
     def execute_text(
         self, text: str, arguments: Sequence[tuple[Value, SqlType]], into: Sink | None, *, opens: bool = False
@@ -424,6 +448,7 @@ class Frame:
         notes = transaction.notes
         if not prepared.is_read_only:
             self.activation.effects += 1
+            self.activation.changes += 1
             notes.begin_step(len(transaction.writes.values))
         if notes.scopes is None:
             return run()
@@ -464,10 +489,10 @@ class Frame:
                 raise in_use(table)
 
     def _known_plan(self, sql: Sql, most: int | None) -> PreparedStatement:
-        found, transaction = self._shared().plans.get(sql), self.context.transaction
+        found, transaction = self.follow().plans.get(sql), self.context.transaction
         if found is None or found.pick(self.types) != found.types or not found.made.assumptions.still_hold(transaction):
             prepared = self._allowed_plan(sql, self.types, self.tables, most)
-            found = self._shared_now().plans[sql] = _found(prepared, sql, self.types)
+            found = self._follow_now().plans[sql] = _found(prepared, sql, self.types)
         return found.made
 
     def _allowed_plan(

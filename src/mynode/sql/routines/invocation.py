@@ -28,11 +28,10 @@ from mynode.sql.routines.bound_bodies import sql_in, stored_statements
 from mynode.sql.routines.data_types import TRIGGER, DataType, WrittenType, written_type
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.routines.frames import Frame
-from mynode.sql.routines.plpgsql import extra_checks
-from mynode.sql.routines.plpgsql.interpreter import Interpreter
-from mynode.sql.routines.plpgsql.nodes import Program
+from mynode.sql.routines.plpgsql import extra_checks, runtime
+from mynode.sql.routines.plpgsql.compiler import CompiledBody
 from mynode.sql.routines.plpgsql.parser import parse_body
-from mynode.sql.routines.plpgsql.variables import Layout
+from mynode.sql.routines.plpgsql.variables import BodyFrame, Layout
 from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.routines.texts import signature_text
 from mynode.sql.syntax import ast
@@ -58,7 +57,7 @@ class Instance:
         result: the type of its value, or of each of its rows. With several outputs, it is a row of them.
     """
 
-    __slots__ = ("_body", "_is_single", "inputs", "parameters", "result", "routine")
+    __slots__ = ("_body", "_frame_class", "_is_single", "inputs", "parameters", "result", "routine")
 
     def __init__(self, routine: Routine, parameters: Sequence[DataType], result: DataType) -> None:
         self.routine = routine
@@ -66,6 +65,7 @@ class Instance:
         self.inputs = [type_ for type_, each in zip(parameters, routine.parameters, strict=False) if each.is_input]
         self.result = result
         self._is_single = not (routine.returns_set or result.fields or result.type in (VOID, RECORD))
+        self._frame_class = BodyFrame if routine.language == "plpgsql" else Frame
         self._body: Layout | Sequence[Sql] | None = None
 
     def call(self, context: ExecutionContext, *arguments: Value) -> Value:
@@ -101,7 +101,7 @@ class Instance:
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
             check_allowed(routine, context, activation)
-        frame = Frame(context, running, self, is_volatile=routine.volatility == "v")
+        frame = self._frame_class(context, running, self, is_volatile=routine.volatility == "v")
         depth, effects = len(activation.frames), activation.effects
         if depth >= MAX_CALL_DEPTH:
             raise too_deep()
@@ -153,12 +153,13 @@ class Instance:
     ) -> Value:
         if (body := self._body) is None:
             parsed = body_of(self.routine)
-            body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, Program) else parsed
+            body = Layout(parsed, self.routine, self.parameters) if isinstance(parsed, CompiledBody) else parsed
             body = self._body = self._body or body  # Calls share plans only if they share the body, and parsing pauses.
         if isinstance(body, Layout):
-            interpreter = Interpreter(frame, body, self.routine, self.result, results)
-            return interpreter.resume(arguments) if isinstance(arguments, Rest) else interpreter.run(arguments, tables)
+            assert isinstance(frame, BodyFrame)
+            return runtime.run(frame, body, arguments, tables, results)
         assert not isinstance(arguments, Rest)
+        frame.enter()
         inputs = self.inputs
         frame.types = [each.seen for each in inputs]
         frame.values = [
@@ -166,13 +167,13 @@ class Instance:
         ]
         is_void = self.result.type is VOID
         if len(body) == 1 and self._is_single and body[0].is_plain:
-            frame.doing = " statement 1"
+            frame.at = 0, " statement 1"
             if frame.is_simple(body[0]):
                 found = frame.evaluate(body[0])
                 self.is_whole(found[1:])
                 return self.result.convert(*found, frame.context)
         for number, sql in enumerate(body, 1):
-            frame.doing = f" statement {number}"
+            frame.at = 0, f" statement {number}"
             if number < len(body) or is_void:
                 frame.execute(sql)
         if is_void:
@@ -205,11 +206,11 @@ class Instance:
     def check_body(self, context: ExecutionContext) -> None:
         """Look up the types of variables, or plan statements of SQL up to one that changes the schema."""
         body = body_of(self.routine)
-        if isinstance(body, Program):
-            for name in body.shadowing:
+        if isinstance(body, CompiledBody):
+            for name in body.program.shadowing:
                 error = DuplicateAliasError(f'variable "{name}" shadows a previously defined variable')
                 extra_checks.report("shadowed_variables", error, context)
-            for variable in body.variables:
+            for variable in body.program.variables:
                 if isinstance(variable.type, WrittenType):
                     written_type(variable.type, context.unrecorded_catalog())
             return
@@ -268,10 +269,10 @@ def _fits(given: SqlType, wanted: SqlType) -> bool:
 
 
 @lru_cache(_KEPT_BODIES)
-def body_of(routine: Routine) -> Program | Sequence[Sql]:
-    """The parsed body. Raises `SqlSyntaxError`."""
+def body_of(routine: Routine) -> CompiledBody | Sequence[Sql]:
+    """The parsed or compiled body. Raises `SqlSyntaxError`."""
     if routine.language == "plpgsql":
-        return parse_body(routine)
+        return CompiledBody(parse_body(routine))
     if routine.bound_body and not routine.body:
         return stored_statements(routine.bound_body, len(routine.inputs))
     body = [sql_in(routine, text) for text in split_statements(routine.body)]

@@ -6,7 +6,7 @@ description (`session.autocommit`). Each such segment is an ordinary statement w
 
     FOR i IN 1..3 LOOP a; COMMIT; b; END LOOP; c        the rest after the first COMMIT:  b; FOR i IN 2..3 LOOP …; c
 
-COMMIT raises `Suspension`. Each statement that the exception leaves adds what it still had to do.
+COMMIT raises `Suspension`. Each FOR loop that the exception leaves adds how far it has come.
 """
 
 from __future__ import annotations
@@ -28,9 +28,15 @@ if TYPE_CHECKING:
 
 
 class Rest(Frozen):
-    """The statements that a routine still has to run, and its variables. It can be resumed more than once."""
+    """Where a routine was suspended, and its variables. It can be resumed more than once.
 
-    statements: nodes.Statements
+    Attributes:
+        at, loops, called: see `Suspension`.
+    """
+
+    at: nodes.Statement
+    loops: tuple[object, ...]
+    called: tuple[Instance, Rest] | None
     values: Row
     types: tuple[SqlType, ...]
     declared: tuple[DataType, ...]
@@ -40,17 +46,21 @@ class Suspension(Exception):
     """Leaves the running routines at a COMMIT or ROLLBACK.
 
     Attributes:
-        statements: the rest of the routine that the exception is leaving, so far.
+        at: the COMMIT, ROLLBACK or CALL of the routine that the exception is leaving.
+        loops: the items that are left to the FOR loops around it, from the innermost.
+        called: the procedure of that CALL.
         rest, instance: the last routine that it has left.
     """
 
     rest: Rest
     instance: Instance
 
-    def __init__(self, *, rolls_back: bool) -> None:
+    def __init__(self, at: nodes.Statement, *, rolls_back: bool) -> None:
         super().__init__()
         self.rolls_back = rolls_back
-        self.statements: nodes.Statements = ()
+        self.at = at
+        self.loops: list[object] = []
+        self.called: tuple[Instance, Rest] | None = None
 
 
 def cannot_end(why: str) -> RoutineError:

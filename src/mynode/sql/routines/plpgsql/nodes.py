@@ -2,19 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from typing import TYPE_CHECKING, Any, Final, TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
-from mynode.sql.routines.data_types import WrittenType
+from mynode.sql.routines.data_types import DataType, WrittenType
 from mynode.sql.routines.embedded_sql import Sql
 from mynode.sql.syntax import ast
-
-if TYPE_CHECKING:
-    from mynode.sql.routines.invocation import Instance
-    from mynode.sql.routines.plpgsql.variables import Variables
-    from mynode.sql.routines.segments import Rest
-
 
 TRIGGER_VARIABLES: Final = (
     "new", "old", "tg_name", "tg_when", "tg_level", "tg_op", "tg_relid", "tg_relname",
@@ -28,10 +21,10 @@ type TypeOfVariable = tuple[int, tuple[str, ...], bool]
 
 
 class Variable(Frozen):
-    """A variable. `type` is None if it does not come from a declaration."""
+    """A variable. Without a declaration, its `type` is a `DataType`, or None if it depends on the call."""
 
     name: str
-    type: WrittenType | TypeOfVariable | None = None
+    type: DataType | WrittenType | TypeOfVariable | None = None
     default: Sql | None = None
     is_constant: bool = False
     not_null: bool = False
@@ -86,6 +79,12 @@ class Block(Statement):
     handlers: tuple[Handler, ...]
     error_slot: int
     catches_waits: bool
+
+
+class Declare(Statement):
+    """The declaration of a variable, which runs whenever its block begins."""
+
+    slot: int
 
 
 class Assign(Statement):
@@ -247,26 +246,30 @@ class End(Statement):
     rolls_back: bool
 
 
+AnyLoop: TypeAlias = Loop | ForNumbers | ForRows | ForEach
+LOOPS: Final = (Loop, ForNumbers, ForRows, ForEach)
+
+
 class RestOfLoop(Statement):
-    """A loop that was suspended (see `segments`): the rest of its round, then its rounds from number `done` on.
+    """A loop that was suspended (see `segments`): the rest of its round, then its other rounds."""
 
-    Attributes:
-        items: what the loop runs over; None for LOOP and WHILE.
-        assign: assigns an item to the loop's variables.
-    """
-
-    loop: Loop | ForNumbers | ForRows | ForEach
+    loop: AnyLoop
     round: Statements
-    items: Sequence[Any] | None
-    assign: Callable[[Variables, Any], object]
-    done: int
 
 
 class RestOfCall(Statement):
     """A CALL whose procedure was suspended."""
 
     call: Call
-    resumed: tuple[Instance, Rest]
+
+
+def bodies_of(node: Statement) -> list[Statements]:
+    """The lists of statements directly inside a statement."""
+    if isinstance(node, Block):
+        return [node.body, *(handler.body for handler in node.handlers)]
+    if isinstance(node, If):
+        return [*(body for _, body in node.branches), node.otherwise or ()]
+    return [node.body] if isinstance(node, LOOPS) else []
 
 
 class Program(Frozen):

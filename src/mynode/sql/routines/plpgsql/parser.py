@@ -24,7 +24,7 @@ from mynode.base.sql_errors import (
     UndefinedObjectError,
 )
 from mynode.relation.routines import Routine
-from mynode.sql.routines.data_types import TRIGGER, TypeOf, WrittenType
+from mynode.sql.routines.data_types import TRIGGER, DataType, TypeOf, WrittenType
 from mynode.sql.routines.embedded_sql import Sql, find_variable
 from mynode.sql.routines.errors import RoutineError
 from mynode.sql.routines.plpgsql import nodes
@@ -32,7 +32,7 @@ from mynode.sql.routines.plpgsql.conditions import OTHERS, codes_of, ends_waits,
 from mynode.sql.routines.syntax import parse_type_text
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import END, IDENTIFIER, INTEGER, PARAMETER, STRING, Token, tokenize
-from mynode.values.types import VOID
+from mynode.values import types
 
 _LEVELS: Final = ("debug", "log", "info", "notice", "warning", "exception")
 _OPTIONS: Final = ("errcode", "message", "detail", "hint", "column", "constraint", "datatype", "table", "schema")
@@ -359,7 +359,7 @@ class _Parser:
             error_slot = len(self._variables)
             if self._accept("exception"):
                 for name in ("sqlstate", "sqlerrm"):
-                    self._declare(nodes.Variable(name, is_constant=True))
+                    self._declare(nodes.Variable(name, DataType(types.TEXT), is_constant=True))
                 while not handlers or self._peek() == "when":
                     handlers.append(self._handler())
         self._expect("end")
@@ -469,7 +469,7 @@ class _Parser:
                 raise SqlSyntaxError("integer FOR loop must have only one target variable")
             bounds = self._sql(first, is_expression=True), self._expression("by", "loop")
             step = self._expression("loop") if self._accept("by") else None
-            slot = self._declare(nodes.Variable(variables[0].value))
+            slot = self._declare(nodes.Variable(variables[0].value, DataType(types.INTEGER)))
             return nodes.ForNumbers(label, slot, *bounds, step, is_reverse, self._loop_body(label), line=line)
         self._at = start
         targets = self._targets()
@@ -538,7 +538,7 @@ class _Parser:
             without_value = "in function returning set"
         elif routine.outputs:
             without_value = "in function with OUT parameters"
-        elif routine.result == VOID.oid:
+        elif routine.result == types.VOID.oid:
             without_value = "in function returning void"
         else:
             value = self._expression(";")

@@ -1,22 +1,37 @@
-"""The variables of a running PL/pgSQL routine, and assignments to them and to their parts."""
+"""One call of a PL/pgSQL routine: its variables, and assignments to them and to their parts."""
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Mapping, Sequence
+from functools import partial
+from typing import TYPE_CHECKING, Any, Final
 
+from mynode.base.errors import MyNodeError
 from mynode.base.invariant import unreachable
+from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedError
 from mynode.relation.routines import Routine
 from mynode.sql.binding.names import use_types
-from mynode.sql.functions.arrays import with_element
+from mynode.sql.execution.spool import Spool
+from mynode.sql.functions.arrays import append, with_element
 from mynode.sql.functions.json_path_changes import assigning
-from mynode.sql.routines.data_types import TRIGGER, DataType, array_type, field_types, kept_type, record_type
+from mynode.sql.routines.data_types import (
+    TRIGGER,
+    DataType,
+    WrittenType,
+    array_type,
+    field_types,
+    kept_type,
+    record_type,
+    written_type,
+)
 from mynode.sql.routines.embedded_sql import Sql, check_field
 from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import extra_checks, nodes
-from mynode.sql.routines.segments import Rest
+from mynode.sql.routines.segments import Rest, Suspension
 from mynode.sql.syntax import ast
-from mynode.values.arrays import even, first_number
+from mynode.values.arrays import Array, Expanded, even, first_number
+from mynode.values.casts import CastLevel, find_cast
 from mynode.values.records import Record
 from mynode.values.types import (
     BOOLEAN,
@@ -32,6 +47,16 @@ from mynode.values.types import (
     is_collatable,
 )
 lazy from mynode.sql.collations import api as collations
+
+if TYPE_CHECKING:
+    from mynode.sql.routines.invocation import Instance
+    from mynode.sql.routines.plpgsql.compiler import CompiledBody
+
+type Step = Callable[[BodyFrame, list[Any]], Any]
+"""See `steps`. It takes a frame and its `values`."""
+
+_COPIES_BEFORE_EXPANDING: Final = 16
+"""Expanding an array takes about as long as so many changes that copy it."""
 
 AS_BOOLEAN = DataType(BOOLEAN)
 AS_INTEGER = DataType(INTEGER)
@@ -49,118 +74,240 @@ class Layout:
         collation: that of the call. Variables have it, too, unless they declare another.
     """
 
-    __slots__ = ("collation", "declared", "in_domains", "inputs", "program", "types", "values")
+    __slots__ = ("body", "collation", "declared", "in_domains", "inputs", "outputs", "program", "types", "values")
 
-    def __init__(self, program: nodes.Program, routine: Routine, parameters: Sequence[DataType]) -> None:
-        self.program = program
+    def __init__(self, body: CompiledBody, routine: Routine, parameters: Sequence[DataType]) -> None:
+        self.body, self.program = body, (program := body.program)
         self.declared = [*parameters, *[_AS_RECORD] * (len(program.variables) - len(parameters))]
         self.values: list[Value] = [None] * len(program.variables)
         self.declared[program.found], self.values[program.found] = AS_BOOLEAN, False
+        for slot, variable in enumerate(program.variables):
+            if isinstance(variable.type, DataType):
+                self.declared[slot] = variable.type
         self.types = [each.seen for each in self.declared]
         is_trigger = routine.result == TRIGGER
         self.inputs = [slot for slot in range(len(parameters)) if is_trigger or routine.parameters[slot].is_input]
+        self.outputs = [slot for slot, parameter in enumerate(routine.parameters) if parameter.is_output]
         self.collation = next(filter(None, (parameters[slot].seen.collation for slot in self.inputs)), None)
         self.in_domains = [slot for slot in self.inputs if parameters[slot].domain is not None]
 
 
-class Variables:
-    """Keeps the values in a frame true to the declared types of their variables."""
+class BodyFrame(Frame):
+    """The frame of a PL/pgSQL routine. It keeps the values true to the declared types of their variables.
 
-    __slots__ = ("_declared", "_frame", "_last_row", "_layout", "_variables")
+    Attributes:
+        declared, steps: the types of the variables, and the steps that were bound for them. The calls that have run all
+            their declarations with one `Known` share these lists. Any other call has its own.
+        results: takes a row for each value of a routine that returns a set.
+        value: that of RETURN.
+        handled: the error whose handler is running.
+        resumed_loops: what is left of `Rest.loops`.
 
-    def __init__(self, frame: Frame, layout: Layout) -> None:
-        self._frame = frame
-        self._layout = layout
-        self._variables = layout.program.variables
-        self._declared = layout.declared.copy()
-        self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType] | None = None
+    Invariant: a variable that is `Expanded` shares it with nothing. It becomes a tuple again before it is used whole.
+    """
+
+    __slots__ = (
+        "_copies", "_last_row", "declared", "handled", "layout", "results", "resumed_call", "resumed_loops",
+        "row_count", "steps", "value",
+    )  # fmt: skip
+
+    value: Value
+    resumed_loops: list[object]
+    resumed_call: tuple[Instance, Rest] | None
+
+    def begin(
+        self,
+        layout: Layout,
+        arguments: Row | Rest,
+        tables: Mapping[str, tuple[Value, SqlType]] | None,
+        results: Spool[Row] | None,
+    ) -> None:
+        """Give the parameters their values, or all variables those that they had when the routine was suspended."""
+        known = self.enter()
+        if not known.declared:
+            known.declared, known.steps = layout.declared.copy(), layout.body.unbound.copy()
+        self.declared: list[DataType] = known.declared
+        self.steps: list[Step] = known.steps
+        self.layout, self.results, self.row_count = layout, results, 0
+        self.handled: MyNodeError | None = None
+        self._copies: dict[int, int] | None = None
+        """How often a change has copied each array."""
+        self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType, tuple[str, ...]] | None = None
         """The names and types of the last whole row that was assigned, and its type. A loop repeats them."""
-        frame.values, frame.types = layout.values.copy(), layout.types.copy()
-
-    def begin(self, arguments: Row) -> None:
-        """Give the parameters their values."""
-        frame, inputs = self._frame, self._layout.inputs
+        if isinstance(arguments, Rest):
+            self.values, self.types = list(arguments.values), list(arguments.types)
+            self.declared, self.steps = list(arguments.declared), layout.body.unbound.copy()
+            self.resumed_loops, self.resumed_call = list(arguments.loops), arguments.called
+            return
+        values, inputs = layout.values.copy(), layout.inputs
+        self.values, self.types = values, layout.types.copy()
         if not inputs or inputs[-1] == len(inputs) - 1:
-            frame.values[: len(inputs)] = arguments
+            values[: len(inputs)] = arguments
         else:
             for slot, value in zip(inputs, arguments, strict=True):
-                frame.values[slot] = value
-        for slot in self._layout.in_domains:
-            frame.values[slot] = self._declared[slot].convert(frame.values[slot], frame.types[slot], frame.context)
+                values[slot] = value
+        for slot in layout.in_domains:
+            values[slot] = self.declared[slot].convert(values[slot], self.types[slot], self.context)
+            self.follow()
+        if tables:
+            self.tables = {name: slot for slot, name in enumerate(tables, len(values))}
+            values += [rows for rows, _ in tables.values()]
+            self.types += [type_ for _, type_ in tables.values()]
 
-    def define(self, slot: int, type_: DataType, value: Value = None) -> None:
-        """Give a variable its type, and a value that has this type."""
-        self._declared[slot], self._frame.values[slot], self._frame.types[slot] = type_, value, type_.seen
+    def saved(self, suspension: Suspension) -> Rest:
+        """What `begin` needs to go on."""
+        values = tuple(map(self._whole, range(len(self.values))))
+        loops, types, declared = tuple(suspension.loops), tuple(self.types), tuple(self.declared)
+        return Rest(suspension.at, loops, suspension.called, values, types, declared)
+
+    def _forget(self) -> None:
+        self.declared, self.steps = self.declared.copy(), self.layout.body.unbound.copy()
+
+    @property
+    def variables(self) -> Sequence[nodes.Variable]:
+        """The declarations, by slot."""
+        return self.layout.program.variables
+
+    def set_found(self, found: bool) -> None:
+        """Set FOUND."""
+        self.values[self.layout.program.found] = found
 
     def hold(self, slot: int, value: Value, type_: SqlType) -> None:
         """Keep the operand of a CASE. Like any variable, it has the collation of the call."""
-        collation = self._layout.collation
-        self._frame.values[slot] = value
-        self._frame.types[slot] = collated(type_, collation) if collation and is_collatable(type_) else type_
+        collation = self.layout.collation
+        self.values[slot] = value
+        self.types[slot] = collated(type_, collation) if collation and is_collatable(type_) else type_
 
-    def saved(self, statements: nodes.Statements) -> Rest:
-        """The variables for these statements, which are the rest of a suspended routine."""
-        return Rest(statements, tuple(self._frame.values), tuple(self._frame.types), tuple(self._declared))
-
-    def restore(self, rest: Rest) -> None:
-        """The inverse of `saved`."""
-        self._frame.values, self._frame.types, self._declared = list(rest.values), list(rest.types), list(rest.declared)
-
-    def set(self, slot: int, value: Value) -> None:
-        """Give a variable a value that has its type."""
-        self._frame.values[slot] = value
-
-    def declare(self, slot: int) -> None:
-        """Run the declaration of a variable."""
-        frame, variable = self._frame, self._variables[slot]
+    def declaration(self, slot: int) -> Step:
+        """Look up the type of a variable. Returns the step that declares it, without its default."""
+        self._follow_now()
+        variable, context = self.variables[slot], self.context
         if isinstance(variable.type, tuple):
             other, fields, is_array = variable.type
-            type_ = self._declared[other]
+            type_ = self.declared[other]
             for field in fields:
-                check_field(self._variables[other].name, type_.type, field)
+                check_field(self.variables[other].name, type_.type, field)
                 type_ = type_.fields[type_.names.index(field)]
-            type_ = array_type(type_, frame.context.unrecorded_catalog()) if is_array else type_
+            type_ = array_type(type_, context.unrecorded_catalog()) if is_array else type_
         else:
-            type_ = frame.declared_type(slot, variable.type or unreachable("it is declared"))
-            type_ = type_.collated(self._layout.collation) if isinstance(variable.type, ast.TypeName) else type_
+            written = variable.type if isinstance(variable.type, WrittenType) else unreachable("it is declared")
+            type_ = written_type(written, context.unrecorded_catalog())
+            type_ = type_.collated(self.layout.collation) if isinstance(written, ast.TypeName) else type_
         if variable.collation is not None:
-            use_types(frame.context.unrecorded_catalog())
+            use_types(context.unrecorded_catalog())
             declared = collations.collated_as(type_.declared, variable.collation)
-            type_ = kept_type(declared, frame.context) if type_.domain is None else DataType(declared, type_.domain)
-        self.define(slot, type_)
-        if variable.default is not None or type_.domain is not None:
-            value = (None, type_.type) if variable.default is None else frame.evaluate(variable.default)
-            self.assign(nodes.Target(slot), *value)
+            type_ = kept_type(declared, context) if type_.domain is None else DataType(declared, type_.domain)
+        before = self.declared[slot]
+        if before is not _AS_RECORD and (before.seen, before.whole) != (type_.seen, type_.whole):
+            self._forget()
+        self.declared[slot], seen = type_, type_.seen
+
+        def declare(frame: BodyFrame, values: list[Any]) -> None:
+            values[slot], frame.types[slot] = None, seen
+
+        return declare if type_.domain is None or variable.default is not None else partial(_checked, declare, slot)
+
+    # --- results ------------------------------------------------------------------------------------------------------
+
+    def outputs(self) -> Value:
+        """The routine's value, if it has output parameters."""
+        slots = self.layout.outputs
+        if len(slots) == 1 and self.instance.routine.kind == "function":
+            return self._whole(slots[0])
+        return Record(self.instance.result.names, tuple(map(self._whole, slots)))
+
+    def as_result(self, value: Value, type_: SqlType) -> Value:
+        """The routine's value for that of RETURN or RETURN NEXT."""
+        wanted = self.instance.result
+        if value is not None and (wanted.fields or wanted.type is RECORD):
+            if not isinstance(value, Record):
+                raise DatatypeMismatchError("cannot return non-composite value from function returning composite type")
+            if type_ is not wanted.type and wanted.fields:
+                self.check_structure(
+                    field_types(value, type_), "returned record type does not match expected record type"
+                )
+        return wanted.convert(value, type_, self.context)
+
+    def check_structure(self, types: Sequence[SqlType], message: str) -> None:
+        """Raises `DatatypeMismatchError` unless a row with these types can be the routine's value."""
+        wanted = self.instance.result.fields or [self.instance.result]
+        if len(types) != len(wanted):
+            detail = f"Number of returned columns ({len(types)}) does not match expected column count ({len(wanted)})."
+            raise DatatypeMismatchError(message, detail=detail)
+        for number, (given, field) in enumerate(zip((each.base for each in types), wanted, strict=True), 1):
+            if given not in (field.type, TEXT) and find_cast(given, field.type, CastLevel.ASSIGNMENT) is None:
+                detail = f"Returned type {given} does not match expected type {field.type} in column {number}."
+                raise DatatypeMismatchError(message, detail=detail)
+
+    # --- arrays -------------------------------------------------------------------------------------------------------
+
+    def set_element(self, slot: int, subscript: int | None, value: Value) -> None:
+        """`variable[subscript] := value`, for a value of the element's type."""
+        if subscript is None:
+            raise NullValueNotAllowedError("array subscript in assignment must not be null")
+        array = self.values[slot]
+        if not (type(array) is Expanded and array.put(subscript, value)):
+            self._set_copy(slot, with_element(self._whole(slot), value, subscript))
+
+    def append(self, slot: int, value: Value) -> None:
+        """`variable := variable || value`."""
+        array = self.values[slot]
+        if not (type(array) is Expanded and array.put(len(array) + 1, value)):
+            self._set_copy(slot, append(self._whole(slot), value))
+
+    def _set_copy(self, slot: int, array: Array) -> None:
+        pause_if_due()
+        copies = self._copies = self._copies or {}
+        copies[slot] = (copies.get(slot, 0) + 1) % _COPIES_BEFORE_EXPANDING
+        self.values[slot] = array if copies[slot] else Expanded(array)
+
+    def _whole(self, slot: int) -> Any:
+        if type(value := self.values[slot]) is Expanded:
+            value = self.values[slot] = tuple(value)
+        return value
+
+    def _parameters(self, sql: Sql) -> Row:
+        if self._copies is None:
+            return tuple(self.values)
+        values = self.values.copy()
+        for slot in self._copies:
+            values[slot] = self._whole(slot) if slot in sql.mentioned else None
+        return tuple(values)
+
+    # --- assignments of any kind --------------------------------------------------------------------------------------
 
     def assign(self, target: nodes.Target, value: Value, type_: SqlType) -> None:
         """Assign a value of this type."""
-        frame, slot = self._frame, target.slot
-        declared = self._declared[slot]
+        slot = target.slot
+        declared = self.declared[slot]
         if type_ is declared.exact and value is not None and not target.steps:
-            frame.values[slot] = value
+            self.values[slot] = value
             return
         if target.steps:
-            whole = kept_type(frame.types[slot], frame.context) if declared.type is RECORD else declared
-            name = self._variables[slot].name
-            frame.values[slot] = self._with_part(frame.values[slot], whole, name, target.steps, value, type_)
+            whole = kept_type(self.types[slot], self.context) if declared.type is RECORD else declared
+            name = self.variables[slot].name
+            self.values[slot] = self._with_part(self._whole(slot), whole, name, target.steps, value, type_)
             return
         if declared.type is RECORD and isinstance(value, Record):
-            frame.types[slot] = type_ if type_.fields else record_type(value.names, field_types(value, type_))
+            self.types[slot] = type_ if type_.fields else record_type(value.names, field_types(value, type_))
         elif declared.type is RECORD and type_.fields:
-            frame.types[slot] = type_
-        value = declared.convert(value, type_, frame.context)
-        if value is None and self._variables[slot].not_null:
-            name = self._variables[slot].name
-            raise NullValueNotAllowedError(f'null value cannot be assigned to variable "{name}" declared NOT NULL')
-        frame.values[slot] = value
+            self.types[slot] = type_
+        value = declared.convert(value, type_, self.context)
+        if value is None and self.variables[slot].not_null:
+            raise self.null_refused(slot)
+        self.values[slot] = value
+
+    def null_refused(self, slot: int) -> NullValueNotAllowedError:
+        """The error for a variable with NOT NULL."""
+        name = self.variables[slot].name
+        return NullValueNotAllowedError(f'null value cannot be assigned to variable "{name}" declared NOT NULL')
 
     def _with_part(
         self, old: Value, whole: DataType, name: str, steps: Sequence[str | Sql], value: Value, type_: SqlType
     ) -> Value:
         """`old` with the part that the steps lead to replaced."""
-        frame = self._frame
         if not steps:
-            return whole.convert(value, type_, frame.context)
+            return whole.convert(value, type_, self.context)
         step, rest = steps[0], steps[1:]
         if isinstance(step, str):
             if step not in whole.names:
@@ -168,15 +315,15 @@ class Variables:
             entries = list(old.values if isinstance(old, Record) else [None] * len(whole.fields))
             ordinal = whole.names.index(step)
             entries[ordinal] = self._with_part(entries[ordinal], whole.fields[ordinal], step, rest, value, type_)
-            return whole.convert(Record(whole.names, tuple(entries)), whole.type, frame.context)
+            return whole.convert(Record(whole.names, tuple(entries)), whole.type, self.context)
         if whole.type is JSONB and all(isinstance(each, Sql) for each in rest):
-            keys = [frame.evaluate(each) for each in steps if isinstance(each, Sql)]
-            path = [AS_TEXT.convert(*key, frame.context) for key in keys]
+            keys = [self.evaluate(each) for each in steps if isinstance(each, Sql)]
+            path = [AS_TEXT.convert(*key, self.context) for key in keys]
             assign = assigning(len(path), to_array=keys[0][1] in INTEGERS).implementation
-            return assign(old, _AS_JSONB.convert(value, type_, frame.context), *path)
+            return assign(old, _AS_JSONB.convert(value, type_, self.context), *path)
         if whole.declared.element is None:
             raise DatatypeMismatchError(f"cannot subscript type {whole.type} because it does not support subscripting")
-        subscript = AS_INTEGER.convert(*frame.evaluate(step), frame.context)
+        subscript = AS_INTEGER.convert(*self.evaluate(step), self.context)
         if not isinstance(subscript, int):
             raise NullValueNotAllowedError("array subscript in assignment must not be null")
         array = old if isinstance(old, tuple) else ()
@@ -185,29 +332,36 @@ class Variables:
         if rest and isinstance(rest[0], Sql) and isinstance(before, tuple):
             inner = self._with_part(before, whole, name, rest, value, type_)
             return even((*array[:offset], inner, *array[offset + 1 :]))
-        element = kept_type(whole.declared.element, frame.context)
+        element = kept_type(whole.declared.element, self.context)
         changed = with_element(array, self._with_part(before, element, name, rest, value, type_), subscript)
-        return changed if whole.domain is None else whole.convert(changed, whole.type, frame.context)
+        return changed if whole.domain is None else whole.convert(changed, whole.type, self.context)
 
     def assign_row(
         self, targets: Sequence[nodes.Target], row: Row | None, names: Sequence[str], types: Sequence[SqlType]
     ) -> None:
         """Assign a row to one variable that holds rows, or its columns to several. No row means NULLs."""
         is_whole = len(targets) == 1 and self.holds_rows(targets[0])
-        width = len(self._declared[targets[0].slot].fields or types) if is_whole else len(targets)
+        width = len(self.declared[targets[0].slot].fields or types) if is_whole else len(targets)
         if row is not None and len(row) != width:
             error = DatatypeMismatchError("number of source and target fields in assignment does not match")
-            extra_checks.report("strict_multi_assignment", error, self._frame.context)
+            extra_checks.report("strict_multi_assignment", error, self.context)
         row = (None,) * len(types) if row is None else row
         if is_whole:
             if (last := self._last_row) is None or last[0] is not names or last[1] is not types:
-                last = self._last_row = names, types, record_type(names, types)
-            self.assign(targets[0], Record(tuple(names), row), last[2])
+                last = self._last_row = names, types, record_type(names, types), tuple(names)
+            self.assign(targets[0], Record(last[3], row), last[2])
             return
         for ordinal, target in enumerate(targets):
             self.assign(target, *((row[ordinal], types[ordinal]) if ordinal < len(row) else (None, TEXT)))
 
     def holds_rows(self, target: nodes.Target) -> bool:
         """Whether the target is a whole variable of a row type or of the type `record`."""
-        declared = self._declared[target.slot]
+        declared = self.declared[target.slot]
         return not target.steps and (bool(declared.fields) or declared.type is RECORD)
+
+
+def _checked(declare: Step, slot: int, frame: BodyFrame, values: list[Any]) -> None:
+    """Declare a variable whose domain may refuse NULL."""
+    declare(frame, values)
+    frame.assign(nodes.Target(slot), None, frame.declared[slot].type)
+    frame.follow()
