@@ -7,6 +7,8 @@ is quick. `mynode.trio` has the Trio client.
 from importlib import import_module
 from typing import TYPE_CHECKING
 
+lazy from mynode.base.process.importing import without_collections
+
 __version__ = "0.4.0"
 
 if TYPE_CHECKING:
@@ -33,7 +35,8 @@ else:
     def __getattr__(name: str) -> object:
         if name not in __all__:
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module("mynode.dbapi"), name)
+        with without_collections():
+            return getattr(import_module("mynode.dbapi"), name)
 
 
 __all__ = [

@@ -9,13 +9,14 @@ from pathlib import Path
 from typing import Final
 
 from mynode.base.errors import ConfigError
+from mynode.base.ids import DEFAULT_DATABASE
+from mynode.base.process.importing import without_collections
 from mynode.base.process.platforms import require_posix
 from mynode.base.security.access import parse_target
 from mynode.client.client import Client, open_client
 from mynode.client.exception_groups import without_group
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
-from mynode.relation.database_names import FIRST_NAME
 lazy from mynode.client.grpc_transport import open_transports, transport_to
 lazy from mynode.embedded import open_embedded
 
@@ -30,7 +31,7 @@ def connect(
     timeout: float | None = None,
     spread: Spread = "one_node",
     max_sessions: int = DEFAULT_MAX_SESSIONS,
-    database: str = FIRST_NAME,
+    database: str = DEFAULT_DATABASE,
 ) -> AbstractAsyncContextManager[Client]:
     """Open a client for the block.
 
@@ -67,5 +68,7 @@ async def _embedded(target: str, options: ClientOptions) -> AsyncIterator[Client
     if not directory:
         raise ConfigError("no directory was given", hint="Write file:DIR.")
     require_posix("an embedded database")
-    async with open_embedded(Path(directory)) as transport, open_client([transport], options) as client:
+    with without_collections():
+        opening = open_embedded(Path(directory))  # This imports the node.
+    async with opening as transport, open_client([transport], options) as client:
         yield client

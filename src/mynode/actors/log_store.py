@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final, assert_never
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
@@ -24,12 +23,13 @@ from mynode.actors.protocol import (
 from mynode.base.errors import DiskFullError, ShuttingDownError
 from mynode.base.invariant import invariant
 from mynode.base.limits import MAX_LOG_BYTES
+from mynode.base.log import Log
 from mynode.base.measures import Measures
 from mynode.raft.effects import Load
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 FULL_DISK_RETRY_S: Final = 1.0
 

@@ -7,7 +7,6 @@ from collections.abc import Callable, Iterable
 from itertools import repeat
 from typing import Final, assert_never
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
@@ -63,6 +62,7 @@ from mynode.base.errors import (
 )
 from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.base.limits import CHECKPOINT_ENTRIES, ELECTION_TICKS, MAX_UNAPPLIED_BYTES
+from mynode.base.log import Log
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft import events
@@ -84,7 +84,7 @@ from mynode.session.api import KnownMembers
 from mynode.session.tracing import Point
 from mynode.transactions.lock_messages import TurnedAway
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 PATIENCE_TICKS: Final = 2 * ELECTION_TICKS
 """Without a leader, a request fails with "no quorum" after one to two times this many ticks."""

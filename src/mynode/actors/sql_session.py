@@ -8,7 +8,6 @@ from math import inf
 from random import Random
 from typing import Final, assert_never
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.cluster_services import ClusterServices
@@ -30,6 +29,7 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import without_message
+from mynode.base.log import Log
 from mynode.base.pausing import GoOn, NodeRequest, Pause
 from mynode.machine.commands import FoldCommand, StageCommand
 from mynode.machine.outcomes import Outcome
@@ -56,7 +56,7 @@ from mynode.sql.functions.slots import Await
 from mynode.sql.syntax.masking import without_literals
 from mynode.transactions.lock_messages import Busy, TurnedAway
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 CLEAN_UP_PATIENCE_S: Final = 1.0
 """How long a statement that was ended early waits for the entry that makes this final."""

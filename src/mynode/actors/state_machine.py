@@ -6,7 +6,6 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from typing import Final, assert_never
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
@@ -28,6 +27,7 @@ from mynode.actors.shared.tracer import Tracer
 from mynode.base.errors import OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
+from mynode.base.log import Log
 from mynode.machine.commands import is_bulk_work
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome
@@ -37,7 +37,7 @@ from mynode.session.listeners import Listeners
 from mynode.session.tracing import Point
 from mynode.transactions.lock_messages import TurnedAway
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 APPLY_SLICE_ENTRIES: Final = 256
 """After this many entries, other tasks may run."""

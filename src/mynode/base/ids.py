@@ -34,3 +34,6 @@ TRACED: Final = b"\xff"
 
 SessionId: TypeAlias = bytes
 """16 random bytes that a client chooses for a SQL session. With a sequence number, they identify a statement."""
+
+DEFAULT_DATABASE: Final = "mynode"
+"""The database that every cluster begins with, and that clients use by default."""

@@ -2,14 +2,15 @@
 
 from __future__ import annotations
 
+import atexit
 import gc
 import sys
 from collections.abc import Iterator
-from contextlib import suppress
+from contextlib import contextmanager, suppress
 lazy import traceback
 
 from mynode.base.process.standard_streams import flush_streams, prepare_streams
-from mynode.cli import servers
+from mynode.cli import direct
 lazy from mynode.base.errors import InvariantViolation, MyNodeError
 lazy from mynode.base.process.exit_codes import EXIT_DONE, EXIT_FAILED, EXIT_INTERRUPTED, exit_code
 
@@ -18,6 +19,7 @@ def main() -> None:
     """Run the command line. Expected errors are shown in one line, without a traceback."""
     prepare_streams()
     gc.set_threshold(50_000)  # Imports make no garbage. A node starts an eighth sooner (benches/idle.py).
+    atexit.register(gc.freeze)  # The last collections would take a tenth of the time of `mynode sql`.
     code: str | int | None
     try:
         _run(sys.argv[1:])
@@ -34,13 +36,26 @@ def main() -> None:
 
 
 def _run(arguments: list[str]) -> None:
-    server = servers.recognize(arguments)
-    if server is None:
+    command = direct.recognize(arguments)
+    if command is None:
         from mynode.cli.subcommands import app
 
         app()
     else:
-        server()
+        with _without_pydantic():
+            command()
+
+
+@contextmanager
+def _without_pydantic() -> Iterator[None]:
+    """betterproto2 would import it, for nothing that MyNode uses."""
+    modules = vars(sys)["modules"]
+    modules.setdefault("pydantic", None)
+    try:
+        yield
+    finally:
+        if modules["pydantic"] is None:
+            del modules["pydantic"]
 
 
 def _report(error: BaseException) -> int:

@@ -16,7 +16,8 @@ import typer
 from mynode import __version__
 from mynode.base.errors import ConfigError
 from mynode.base.process.platforms import require_posix
-from mynode.cli import servers
+from mynode.cli import direct
+from mynode.cli.direct import OutputFormat, joined
 lazy from mynode.bench.main import BenchOptions, run_bench
 lazy from mynode.cluster.admin.backup import back_up
 lazy from mynode.cluster.admin.certificates import create_ca, create_client, create_node
@@ -36,14 +37,11 @@ lazy from mynode.inspect.dump import run_dump
 lazy from mynode.inspect.repair import run_repair
 lazy from mynode.proxy.process import ProxyConfig, run_proxy_process
 lazy from mynode.shell.export import export as export_database
-lazy from mynode.shell.main import ShellOptions, run_shell
 lazy from mynode.verification.simulation.main import Focus, run_simulations
 lazy from mynode.verification.torture.main import run_torture
 
-DEFAULT_ADDRESSES = ",".join(f"127.0.0.1:{port}" for port in range(9601, 9606))
 _PORTABLE = ("sql", "export", "status", "transfer-leader", "members")
 """The commands that also work without POSIX."""
-OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
 
 app = typer.Typer(
     no_args_is_help=True,
@@ -83,7 +81,7 @@ def node(
     ] = False,
 ) -> None:
     """Run one node, until SIGTERM or Ctrl-C."""
-    servers.node(config, follow_stdin=follow_stdin)
+    direct.node(config, follow_stdin=follow_stdin)
 
 
 _Spreadsheet = Annotated[
@@ -127,7 +125,7 @@ def _with_access(command: Callable[..., None]) -> Callable[..., None]:
         if "password" in access:
             access["password"] = getpass()
         if access and not given.get("embedded"):
-            addresses = [f"{_joined(addresses)}?{urlencode(access)}"]
+            addresses = [f"{joined(addresses)}?{urlencode(access)}"]
         command(addresses=addresses, **given)
 
     parameters = [each.replace(kind=Parameter.KEYWORD_ONLY) for each in signature.parameters.values()]
@@ -167,19 +165,19 @@ def proxy(
 def cluster(
     nodes: Annotated[
         int | None,
-        typer.Option(help=f"Number of nodes of a new cluster; {servers.NODES} by default. An odd number is best."),
+        typer.Option(help=f"Number of nodes of a new cluster; {direct.NODES} by default. An odd number is best."),
     ] = None,
     base_port: Annotated[
         int, typer.Option(help="Port of node 1; the others use the next ones, and console and proxy the two before.")
-    ] = servers.BASE_PORT,
-    data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = servers.DATA_DIR,
+    ] = direct.BASE_PORT,
+    data_dir: Annotated[Path, typer.Option(help="Directory for the nodes' data.")] = direct.DATA_DIR,
     replicas: Annotated[
         int | None,
         typer.Option(min=0, help="Further nodes that serve clients, but do not vote; as many as last time by default."),
     ] = None,
 ) -> None:
     """Run a cluster on this machine, with one process per node, until SIGTERM or Ctrl-C."""
-    servers.cluster(nodes, base_port, data_dir, replicas)
+    direct.cluster(nodes, base_port, data_dir, replicas)
 
 
 @app.command()
@@ -190,7 +188,7 @@ def console(
     database: Annotated[str, typer.Option("--database", "-d", help="The database to begin in.")] = "mynode",
 ) -> None:
     """Show any running cluster on a web page: its nodes, messages, logs and statements."""
-    run_console(_joined(addresses), port, database)
+    run_console(joined(addresses), port, database)
 
 
 @app.command()
@@ -229,12 +227,16 @@ def sql(
     spreadsheet: _Spreadsheet = False,
 ) -> None:
     """Open the SQL shell, or run statements from -c, -f or standard input."""
-    if embedded is not None and addresses:
-        raise ConfigError("--embedded cannot be combined with addresses")
-    target = _joined(addresses) if embedded is None else f"file:{embedded}"
-    output_format = "csv" if spreadsheet and output_format == "table" else output_format
-    options = ShellOptions(target, command, file, output_format, keep_going, database, spreadsheet)
-    raise typer.Exit(run_shell(options))
+    direct.sql(
+        addresses,
+        command,
+        file,
+        output_format,
+        embedded,
+        keep_going=keep_going,
+        database=database,
+        spreadsheet=spreadsheet,
+    )
 
 
 @app.command()
@@ -256,7 +258,7 @@ def export(
     """Export a consistent snapshot of a database as SQL or CSV."""
     if embedded is not None and not embedded.is_dir():
         raise ConfigError(f"{embedded} is not a directory")
-    target = _joined(addresses) if embedded is None else f"file:{embedded}"
+    target = joined(addresses) if embedded is None else f"file:{embedded}"
     raise typer.Exit(
         export_database(target, database, output, "csv" if spreadsheet else output_format, for_spreadsheet=spreadsheet)
     )
@@ -279,7 +281,7 @@ def import_database(
     if finish and abort:
         raise ConfigError("--finish cannot be combined with --abort")
     mode: Mode = "abort" if abort else "finish" if finish else "follow" if follow else "copy"
-    raise typer.Exit(run_import(source, _joined(addresses), database, mode, skips_refused=skip_refused))
+    raise typer.Exit(run_import(source, joined(addresses), database, mode, skips_refused=skip_refused))
 
 
 @app.command()
@@ -290,7 +292,7 @@ def status(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Show the status of every node."""
-    raise typer.Exit(show_status(_joined(addresses), as_json=output_format == "json", token_file=cluster_token_file))
+    raise typer.Exit(show_status(joined(addresses), as_json=output_format == "json", token_file=cluster_token_file))
 
 
 @app.command("transfer-leader")
@@ -301,7 +303,7 @@ def transfer_leader(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Hand leadership over to another node."""
-    raise typer.Exit(transfer(_joined(addresses), node, cluster_token_file))
+    raise typer.Exit(transfer(joined(addresses), node, cluster_token_file))
 
 
 members_app = typer.Typer(no_args_is_help=True, help="List, add, move and remove members of the cluster.")
@@ -315,7 +317,7 @@ def members_list(
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """List the cluster's members, as the leader knows them."""
-    raise typer.Exit(list_members(_joined(addresses), as_json=output_format == "json"))
+    raise typer.Exit(list_members(joined(addresses), as_json=output_format == "json"))
 
 
 @members_app.command("add")
@@ -328,7 +330,7 @@ def members_add(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Add a node that was started with the setting `join`, or make a replica a voter. Waits until it has caught up."""
-    raise typer.Exit(add_member(_joined(addresses), node, cluster_token_file, timeout_s=timeout, as_replica=replica))
+    raise typer.Exit(add_member(joined(addresses), node, cluster_token_file, timeout_s=timeout, as_replica=replica))
 
 
 @members_app.command("move")
@@ -339,7 +341,7 @@ def members_move(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Change the address at which nodes and clients reach a member."""
-    raise typer.Exit(move_member(_joined(addresses), node, cluster_token_file))
+    raise typer.Exit(move_member(joined(addresses), node, cluster_token_file))
 
 
 @members_app.command("remove")
@@ -350,7 +352,7 @@ def members_remove(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Remove a node permanently. It stops; if it leads, it hands over first."""
-    raise typer.Exit(remove_member(_joined(addresses), node, cluster_token_file))
+    raise typer.Exit(remove_member(joined(addresses), node, cluster_token_file))
 
 
 certs_app = typer.Typer(no_args_is_help=True, help="Create certificates, for encrypted connections.")
@@ -407,7 +409,7 @@ def bench(
     output_format: Annotated[Literal["table", "json"], typer.Option("--format", help="Output format.")] = "table",
 ) -> None:
     """Measure the speed of a running cluster, and verify its data afterwards."""
-    options = BenchOptions(workload, _joined(addresses), workers, rows, seconds, count, output_format == "json")
+    options = BenchOptions(workload, joined(addresses), workers, rows, seconds, count, output_format == "json")
     raise typer.Exit(run_bench(options))
 
 
@@ -466,7 +468,7 @@ def backup(
     cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
 ) -> None:
     """Write a consistent backup of a running cluster to a file. Clients can keep writing."""
-    raise typer.Exit(back_up(file, _joined(addresses), since, cluster_token_file))
+    raise typer.Exit(back_up(file, joined(addresses), since, cluster_token_file))
 
 
 _NewDirectory: TypeAlias = Annotated[
@@ -552,8 +554,3 @@ def dump(
 ) -> None:
     """Show the contents of stopped nodes' files: meta pages, tables and log entries."""
     raise typer.Exit(run_dump(directory, rows=rows, entries=entries))
-
-
-def _joined(addresses: list[str] | None) -> str:
-    """The addresses, separated by commas, as the client expects them."""
-    return ",".join(addresses) if addresses else DEFAULT_ADDRESSES

@@ -6,10 +6,10 @@ from dataclasses import dataclass
 from typing import Final, Literal, TypeAlias
 
 from mynode.base.errors import ConfigError
+from mynode.base.ids import DEFAULT_DATABASE
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
-from mynode.relation.database_names import FIRST_NAME
-from mynode.session.settings import DATABASE, Settings
-from mynode.session.state import SessionState
+lazy from mynode.session.settings import DATABASE, Settings
+lazy from mynode.session.state import SessionState
 
 Spread: TypeAlias = Literal["one_node", "round_robin"]
 """Which node a session uses: all sessions the same one, or each new session the next node in turn."""
@@ -40,7 +40,7 @@ class ClientOptions:
     connect_timeout: float = 2.0
     probe_after: float = 1.0
     probe_timeout: float = 2.0
-    database: str = FIRST_NAME
+    database: str = DEFAULT_DATABASE
     watches_all_nodes: bool = False
 
     @property
@@ -51,8 +51,9 @@ class ClientOptions:
     @property
     def first_state(self) -> bytes:
         """The state with which a session begins; see `session.state`."""
-        settings = {} if self.database == FIRST_NAME else {DATABASE: self.database}
-        return SessionState(Settings(settings)).encoded()
+        if self.database == DEFAULT_DATABASE:
+            return b""
+        return SessionState(Settings({DATABASE: self.database})).encoded()
 
     def __post_init__(self) -> None:
         if min(self.max_sessions, self.max_streams) < 1:

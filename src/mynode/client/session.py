@@ -43,7 +43,6 @@ from mynode.base.errors import (
 )
 from mynode.base.ids import SessionId
 from mynode.base.sql_errors import InFailedTransactionError, SerializationFailureError
-from mynode.client.carrier import LastingCarrier
 from mynode.client.execute_many import Repetition
 from mynode.client.journal import Journal
 from mynode.client.link import Link
@@ -58,6 +57,7 @@ from mynode.client.statement_kind import StatementKind, chains, kind_of, sets_mo
 from mynode.client.subscription import Subscription
 from mynode.session.api import Row, StatementReply, TransactionStatus
 from mynode.session.signals import Notification, lost
+lazy from mynode.client.carrier import LastingCarrier
 
 _STATUS: Final = {
     Phase.IDLE: TransactionStatus.IDLE,

@@ -14,12 +14,12 @@ from importlib import import_module
 from pkgutil import walk_packages
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
+from mynode.base.log import Log
 from mynode.base.process.huge_pages import move_to_huge_pages
 from mynode.base.process.open_files import allow_many_files
 from mynode.base.process.watchdog import BEATS_PER_LIMIT, watchdog
@@ -28,7 +28,7 @@ from mynode.node import run_node
 from mynode.node.faults import Breaker, NodeFaults
 from mynode.observability.logging import configure_logging
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _PACKAGES: Final = "base values mvcc relation sql transactions upgrade backup session actors postgres rpc listener"
 _LOOK_S: Final = 1.0

@@ -15,16 +15,16 @@ from collections.abc import Awaitable, Callable
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, QueryCanceledError
+from mynode.base.log import Log
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.bench.workload import VerificationError
 from mynode.client.client import Client
 from mynode.client.session import Session
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 TABLE: Final = "public.console_bank"
 ACCOUNTS: Final = 10

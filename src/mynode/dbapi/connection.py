@@ -9,12 +9,12 @@ from math import inf
 from types import TracebackType
 from typing import ClassVar, NoReturn
 
+from mynode.base.ids import DEFAULT_DATABASE
 from mynode.client.background import BackgroundSession
 from mynode.client.client import Client
 from mynode.client.result import Result
 from mynode.dbapi import errors
 from mynode.dbapi.cursor import Cursor
-from mynode.relation.database_names import FIRST_NAME
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
 lazy from mynode import trio as mynode_trio
@@ -25,7 +25,7 @@ def connect(
     *,
     timeout: float | None = None,
     autocommit: bool = False,
-    database: str = FIRST_NAME,
+    database: str = DEFAULT_DATABASE,
 ) -> Connection:
     """Connect to a cluster, or open a node inside this process.
 

@@ -26,7 +26,6 @@ from functools import partial
 from random import SystemRandom
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.logins import Authentication, Logins
@@ -34,6 +33,7 @@ from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, Se
 from mynode.base.address import Address
 from mynode.base.errors import AddressNotYetFreeError, ConfigError
 from mynode.base.limits import DEAD_CLIENT_S, MAX_UNKNOWN_CONNECTIONS
+from mynode.base.log import Log
 from mynode.base.process.forks import keep_from_children
 from mynode.base.process.open_files import connections_per_protocol
 from mynode.base.security.certificates import GRPC, HTTP, POSTGRESQL, PROTOCOLS, Certificates
@@ -46,7 +46,7 @@ from mynode.postgres.switchboard import Switchboard
 from mynode.rpc.http2 import goodbye
 lazy from mynode.rpc.server import GrpcServer
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 FIRST_BYTES_TIMEOUT_S: Final = 10.0
 """How long a client may take to send its first bytes."""

@@ -11,7 +11,6 @@ from functools import cached_property, partial
 from sys import maxsize
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.auxiliary.batcher import BatcherActor
@@ -132,6 +131,7 @@ from mynode.base.limits import (
     PEER_INBOX_MESSAGES,
     WORK_BYTES,
 )
+from mynode.base.log import Log
 from mynode.base.memory_shares import MemoryShares
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.cluster_version import named_nodes
@@ -158,7 +158,7 @@ from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
 from mynode.transactions.lock_messages import LockAnswers, LockRequests, TurnedAway
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 HAND_OVER_TIMEOUT_S: Final = 1.5
 """How long a stopping leader waits for a new leader."""

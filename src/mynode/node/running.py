@@ -7,7 +7,6 @@ from functools import partial
 from math import inf
 from typing import Final
 
-import structlog
 import trio
 from trio_util import wait_any
 
@@ -19,6 +18,7 @@ from mynode.actors.plumbing.threads import only_in_thread
 from mynode.actors.shared.scheduler import watch_loop
 from mynode.backup.continuous.archive import open_archive
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
+from mynode.base.log import Log
 from mynode.base.measures import Measures
 from mynode.base.memory_shares import MemoryShares
 from mynode.base.process.memory import process_memory
@@ -38,7 +38,7 @@ from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
 lazy from mynode.observability.spans import export_spans
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _WARNING_INTERVAL_S: Final = 3600
 _BACKUP_THREADS: Final = 8

@@ -2,7 +2,7 @@
 
 On a terminal, lines are formatted for people (`console`), otherwise as `key=value` pairs (`logfmt`); the configuration
 can choose either, or `json`. If the reader is too slow, lines are dropped, and a later line says how many. Example:
-`structlog.get_logger().info("became leader", term=7)`.
+`Log(__name__).info("became leader", term=7)`.
 """
 
 from __future__ import annotations
@@ -12,8 +12,9 @@ import os
 import select
 from typing import TYPE_CHECKING
 
-import structlog
+lazy import structlog
 
+from mynode.base.log import before_first_event
 from mynode.base.log_throttle import LogThrottle
 
 if TYPE_CHECKING:
@@ -101,6 +102,10 @@ def log_warnings_only() -> None:
 
     Does nothing if the program has configured structlog itself, and never changes its `logging`.
     """
+    before_first_event(_configure_for_warnings)
+
+
+def _configure_for_warnings() -> None:
     if not structlog.is_configured():
         _configure_structlog("warning", "auto", descriptor=2)
 

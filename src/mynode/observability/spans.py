@@ -14,17 +14,17 @@ from collections.abc import Iterator, Sequence
 from secrets import token_hex
 from typing import Final, TypeAlias
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.actors.shared.tracer import Tracer
 from mynode.base.ids import NodeId
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.observability.otlp import ExportError, post
 from mynode.session.tracing import EXPLANATIONS, Mark, Point, Trace
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 Json: TypeAlias = dict[str, object]
 

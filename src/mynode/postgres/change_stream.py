@@ -25,12 +25,12 @@ from math import inf
 from struct import Struct
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.base.errors import MyNodeError, SnapshotTooOldError
 from mynode.base.limits import KIB
+from mynode.base.log import Log
 from mynode.base.pausing import paced
 from mynode.base.sql_errors import ObjectInUseError, PrerequisiteStateError
 from mynode.mvcc.slots import Position, Slot, check_valid, current_position, find_slot
@@ -45,7 +45,7 @@ from mynode.relation.pgoutput import EPOCH_S, lsn_text
 from mynode.sql.plan.result import Notice
 from mynode.sql.replication.decoding import Decoder
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 CONFIRM_S: Final = 0.2
 """A consumer's progress enters the log at most this often. A keepalive tells of skipped commits at most this often."""

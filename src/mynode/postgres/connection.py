@@ -18,11 +18,10 @@ from contextlib import contextmanager
 from functools import partial
 from typing import Final, assert_never
 
-import structlog
-
 from mynode.base.errors import MyNodeError, ShuttingDownError
 from mynode.base.invariant import unreachable
 from mynode.base.limits import LONG_BYTES, PORTION
+from mynode.base.log import Log
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     DuplicateCursorError,
@@ -66,7 +65,7 @@ from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.tokens import locate_statements
 lazy from mynode.postgres.replication import Replication
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 """After these errors, the connection ends."""

@@ -10,7 +10,6 @@ from functools import partial
 from random import Random
 from typing import Final, override
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.logins import Login, Logins
@@ -26,6 +25,7 @@ from mynode.base.errors import (
 )
 from mynode.base.frozen import replace
 from mynode.base.limits import MAX_CONNECTIONS, MAX_KEPT_BYTES
+from mynode.base.log import Log
 from mynode.base.security.certificates import Certificates
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
@@ -48,7 +48,7 @@ from mynode.session.settings import IN_HOT_STANDBY
 from mynode.sql.syntax.keywords import string_literal
 lazy from mynode.postgres.replication import Replication, check_login
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 type Consumer = tuple[SessionPort, str]
 """The node and the user of a replication connection."""

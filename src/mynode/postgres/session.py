@@ -24,8 +24,6 @@ from itertools import islice
 from random import Random
 from typing import Final, NoReturn
 
-import structlog
-
 from mynode.actors.plumbing.ports import SessionSource
 from mynode.base.errors import (
     MyNodeError,
@@ -35,6 +33,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.invariant import unreachable
+from mynode.base.log import Log
 from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
@@ -58,7 +57,7 @@ from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import Styles, use_styles
 from mynode.values.time_zones import setting_zone, use_session_zone
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 NO_TIMEOUT_MS: Final = 2**31 - 1
 """PostgreSQL's clients have no timeout of their own: `statement_timeout` decides."""

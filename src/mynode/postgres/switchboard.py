@@ -12,17 +12,17 @@ import selectors
 from contextvars import copy_context
 from itertools import chain
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted, Submitter
 from mynode.base.limits import MAX_SESSIONS
+from mynode.base.log import Log
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.rounds import Rounds
 from mynode.session.api import StatementReply, StatementRequest
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 class Line:

@@ -10,9 +10,9 @@ import ssl
 from contextlib import suppress
 from typing import Final
 
-import structlog
+from mynode.base.log import Log
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _RECORD_BYTES: Final = 16_384
 _AT_ONCE_BYTES: Final = 4 * _RECORD_BYTES

@@ -11,11 +11,11 @@ from functools import partial
 from pathlib import Path
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
+from mynode.base.log import Log
 from mynode.base.process.open_files import allow_many_files, connections_per_protocol
 from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.certificates import Certificates
@@ -32,7 +32,7 @@ from mynode.rpc.bridge import open_bridge
 from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.methods import RELAY
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _GOODBYE_S: Final = 0.1
 """How long a stopping proxy lets its relays tell the nodes that the sessions have ended."""

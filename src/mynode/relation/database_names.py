@@ -15,6 +15,7 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.ids import DEFAULT_DATABASE
 from mynode.base.versions import PREVIOUS_FORMAT
 from mynode.mvcc.cluster_version import cluster_origin
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
@@ -24,7 +25,7 @@ from mynode.relation.keys import DATABASES, DATABASES_END, database_key, databas
 from mynode.relation.roles import CONNECT, EVERYBODY, Grant
 from mynode.relation.schema import Database
 
-FIRST_NAME: Final = "mynode"
+FIRST_NAME: Final = DEFAULT_DATABASE
 _TEMPLATE_GRANTS: Final = (Grant(EVERYBODY, CONNECT),)
 BUILT_IN: Final = {
     "postgres": Database(1, "postgres"),

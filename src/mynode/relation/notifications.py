@@ -22,8 +22,8 @@ from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_NOTIFICATION_BYTES
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.mvcc.keyspace import NOTIFICATIONS, DatabaseId
-from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.writeset import Write
+lazy from mynode.mvcc.transaction import Transaction
+lazy from mynode.mvcc.writeset import Write
 
 Channel: TypeAlias = tuple[DatabaseId, str]
 _DECODER: Final = msgspec.msgpack.Decoder(tuple[int, DatabaseId, str, str])

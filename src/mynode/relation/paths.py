@@ -13,7 +13,6 @@ from typing import Final, NamedTuple, TypeAlias, cast
 
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
-from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.schema import EXPRESSION, Index, KeyColumn, Table
 from mynode.values.key_codec import (
@@ -26,6 +25,7 @@ from mynode.values.key_codec import (
     null_encoding,
 )
 from mynode.values.types import INTEGERS, Value
+lazy from mynode.mvcc.transaction import Item, Transaction
 
 KeyEncoder: TypeAlias = Callable[[Sequence[Value]], bytes]
 """Encodes values of a path's leading columns as the key prefix of all rows with these values."""

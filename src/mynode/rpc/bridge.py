@@ -21,15 +21,15 @@ from contextvars import ContextVar
 from functools import partial
 from typing import Any, NoReturn
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.threads import NoThreadError
 from mynode.base.invariant import invariant, unreachable
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.rpc.loop import Running, TrioDrivenLoop
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 _throttle = LogThrottle()
 
 

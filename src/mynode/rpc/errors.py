@@ -22,7 +22,6 @@ from contextlib import suppress
 from typing import Final
 
 import msgspec
-import structlog
 from grpclib.const import Handler, Status
 from grpclib.exceptions import GRPCError
 from grpclib.metadata import decode_grpc_message, encode_grpc_message
@@ -31,13 +30,14 @@ from h2.exceptions import StreamClosedError
 
 from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.limits import KIB
+from mynode.base.log import Log
 from mynode.base.remote_errors import error_from_wire
 from mynode.rpc.generated.mynode.v1 import ErrorDetail
 from mynode.rpc.methods import Method
 from mynode.rpc.protobuf import ProtoMessage
 from mynode.session.api import ErrorInfo
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 TEXTS_BYTES: Final = 7 * KIB
 """How much of the trailers the message, hint and detail may take together. All the rest takes less than 1 KiB."""

@@ -11,7 +11,6 @@ import asyncio
 import os
 from collections.abc import Awaitable, Callable
 
-import structlog
 from grpclib.const import Handler
 from grpclib.exceptions import GRPCError
 from grpclib.server import Stream
@@ -26,6 +25,7 @@ from mynode.base.errors import (
     WrongIncarnationError,
 )
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, MAX_CONNECTIONS, MAX_FIRST_MESSAGE_BYTES
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.base.sql_errors import InsufficientPrivilegeError
@@ -36,7 +36,7 @@ from mynode.rpc.http2 import BoundedConnection
 from mynode.rpc.methods import Method
 from mynode.rpc.protobuf import ProtoMessage
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 class Guard:

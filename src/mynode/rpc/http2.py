@@ -15,7 +15,6 @@ from dataclasses import replace
 from functools import partial
 from typing import ClassVar, Final, cast
 
-import structlog
 from grpclib.client import Channel
 from grpclib.encoding.base import CodecBase, StatusDetailsCodecBase
 from grpclib.protocol import AbstractHandler, Buffer, Connection, EventsProcessor, H2Protocol, Stream
@@ -39,6 +38,7 @@ from mynode.base.limits import (
     MEMBER_CONNECTIONS,
     MIB,
 )
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.process.forks import keep_from_children
 from mynode.base.security.cluster_token import Greeting
@@ -53,7 +53,7 @@ from mynode.rpc.internals import (
     incomplete_bytes,
 )
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 WINDOW_BYTES: Final = 8 * MIB
 """How many bytes a stream, and a connection, can send before the receiver has taken them."""

@@ -4,16 +4,15 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-import structlog
-
 from mynode.actors.plumbing.ports import Members, NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, MyNodeError, NodeRefusedError
+from mynode.base.log import Log
 from mynode.base.security.access import Access
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.rpc.operator import ask_members
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 async def check_cluster(

@@ -60,7 +60,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.keys import routines_range, shared_schemas_ranges
 from mynode.session import as_of as old_views
-from mynode.session import group_commit, index_build
+from mynode.session import group_commit
 from mynode.session.api import StatementRequest
 from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.runner import Collected, Runner, as_of
@@ -74,7 +74,7 @@ from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission
 from mynode.transactions.gate import fences, locks_are_implied
 from mynode.transactions.guards import Guard
-lazy from mynode.session import subscribing
+lazy from mynode.session import index_build, subscribing
 
 _MOST_DEADLOCKS: Final = 10
 """A statement that is chosen to end a deadlock runs again, unless that keeps happening."""

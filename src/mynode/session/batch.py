@@ -36,7 +36,6 @@ from random import Random
 from typing import Final
 
 import msgpack
-import structlog
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
@@ -52,6 +51,7 @@ from mynode.base.limits import (
     SHORT_ROWS_BYTES,
     SHORT_WRITES_BYTES,
 )
+from mynode.base.log import Log
 from mynode.base.pausing import without_waits
 from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
@@ -92,7 +92,7 @@ from mynode.values.styles import USUAL_STYLES, styles
 from mynode.values.time_zones import session_zone
 from mynode.values.types import RECORD, REGISTERED, VECTORS, SqlType
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _MOST: Final = 2**63 - 1
 _ASKED_BYTES: Final = 12

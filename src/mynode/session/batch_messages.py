@@ -6,9 +6,9 @@ from typing import TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Term, Version
-from mynode.mvcc.locks import Locks
-from mynode.mvcc.readset import KeyRange
 from mynode.session.api import ColumnInfo, TypeNames
+lazy from mynode.mvcc.locks import Locks
+lazy from mynode.mvcc.readset import KeyRange
 
 
 class BatchedStatement(Frozen, tag=1):

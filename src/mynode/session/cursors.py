@@ -11,8 +11,8 @@ from mynode.base.sql_errors import (
     InvalidCursorNameError,
 )
 from mynode.sql.engine import ParsedStatement, SqlEngine
-from mynode.sql.execution.cursor import Cursor
 from mynode.sql.syntax.ast import DeclareCursor
+lazy from mynode.sql.execution.cursor import Cursor
 
 
 class Cursors:

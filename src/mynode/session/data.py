@@ -54,7 +54,6 @@ from mynode.session.backends import Backends
 from mynode.session.cursors import Cursors
 from mynode.session.host import Host
 from mynode.session.marks import Mark
-from mynode.session.own_tables import cursor_rows, prepared_rows
 from mynode.session.plans import KnownPlans
 from mynode.session.roaming import Roaming
 from mynode.session.settings import (
@@ -88,7 +87,6 @@ from mynode.sql.binding.privileges import (
     may_become_superuser,
 )
 from mynode.sql.catalog.tables import CURSORS_TABLE
-from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
@@ -98,6 +96,8 @@ from mynode.values.interval_texts import use_interval_style
 from mynode.values.styles import use_styles
 from mynode.values.time_zones import use_session_zone
 from mynode.values.types import Row
+lazy from mynode.session.own_tables import cursor_rows, prepared_rows
+lazy from mynode.sql.execution.cursor import Cursor
 
 _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"

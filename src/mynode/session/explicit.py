@@ -27,18 +27,19 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.transaction import Transaction
-from mynode.session import copying, group_commit
+from mynode.session import group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
-from mynode.session.cursor_control import compute
 from mynode.session.effects import Backoff, Emit, OpenView
 from mynode.session.runner import Runner, refuse_as_of
 from mynode.session.settings import Settings
 from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view, store_error
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
-from mynode.sql.execution.cursor import Cursor
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
+lazy from mynode.session import copying
+lazy from mynode.session.cursor_control import compute
+lazy from mynode.sql.execution.cursor import Cursor
 
 BEGUN: Final = WriteResult(Completion("BEGIN", -1))
 COMMITTED: Final = WriteResult(Completion("COMMIT", -1))

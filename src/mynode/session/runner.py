@@ -73,7 +73,6 @@ from mynode.session.transaction_block import TransactionBlock, command_of
 from mynode.sql.binding.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext, Export, map_batches
-from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
@@ -82,6 +81,7 @@ from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
 lazy from mynode.sql import past_rows
+lazy from mynode.sql.execution.cursor import Cursor
 lazy from mynode.sql.policies import api as policies
 
 _WithArguments: TypeAlias = Callable[[Transaction], StatementRequest]

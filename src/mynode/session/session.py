@@ -35,7 +35,6 @@ from mynode.relation.roles import SUPERUSER
 from mynode.session.api import Completion, Portal, StatementRequest, TransactionStatus
 from mynode.session.arrival import arrive
 from mynode.session.autocommit import Autocommit
-from mynode.session.cursor_control import CursorControl
 from mynode.session.data import SessionRegistry
 from mynode.session.effects import Limit
 from mynode.session.explicit import ExplicitTransactions
@@ -54,6 +53,7 @@ from mynode.session.vacuum import SKIPPED, checked_vacuum
 from mynode.sql.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 from mynode.transactions.coordinator import Level
+lazy from mynode.session.cursor_control import CursorControl
 
 _OPEN: Final = TransactionStatus.OPEN
 _READ_COMMITTED: Final = Level.READ_COMMITTED

@@ -22,7 +22,7 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.relation.notifications import Channel
 from mynode.relation.roles import SUPERUSER, Roles
-from mynode.transactions.advisory import Carried
+lazy from mynode.transactions.advisory import Carried
 
 FIRST_ROAMING_PID: Final = 2**30
 """Process ids from here on belong to no node. They are random, and fit into an INTEGER."""

@@ -20,9 +20,17 @@ from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
 from mynode.client.execute_many import Repetition
 from mynode.client.result import Result
 from mynode.client.session import Session
-from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
-from mynode.postgres.copy_rejects import TYPES_QUERY, Rejects
-from mynode.postgres.copying import (
+from mynode.session.api import ColumnInfo, Row, TransactionStatus
+from mynode.shell.catalog import EQUALS
+from mynode.shell.spreadsheets import Formulas
+from mynode.sql.syntax import ast
+from mynode.sql.syntax.keywords import quoted
+from mynode.sql.syntax.tokens import split_statements
+from mynode.values.output import text_of
+from mynode.values.types import Value
+lazy from mynode.postgres.copy_data import CopyWriter, Fields, reader_for
+lazy from mynode.postgres.copy_rejects import TYPES_QUERY, Rejects
+lazy from mynode.postgres.copying import (
     CHECK_REFERENCES,
     DEFER_REFERENCES,
     columns_query,
@@ -34,17 +42,9 @@ from mynode.postgres.copying import (
     select_of,
     usual_columns,
 )
-from mynode.postgres.statements import is_copy
-from mynode.session.api import ColumnInfo, Row, TransactionStatus
-from mynode.shell.catalog import EQUALS
-from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
-from mynode.shell.spreadsheets import Formulas
-from mynode.sql.syntax import ast
-from mynode.sql.syntax.keywords import quoted
-from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.tokens import split_statements
-from mynode.values.output import text_of
-from mynode.values.types import Value
+lazy from mynode.postgres.statements import is_copy
+lazy from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
+lazy from mynode.sql.syntax.parser import parse
 
 _COMMAND: Final = re.compile(
     r"(?P<what>\(.*\)|.*?)\s+(?P<way>from|to)\s+(?P<file>'(?:[^']|'')+'|[^\s;']+)(?P<options>.*)",
@@ -98,7 +98,7 @@ def _is_copy_from(sql: str) -> bool:
 
 def copy_statement(sql: str) -> ast.Copy | None:
     """The statement, if it is a COPY. Raises the `SqlError` of an invalid one."""
-    copy = parse(sql) if is_copy(sql) else None
+    copy = parse(sql) if "copy" in sql.lower() and is_copy(sql) else None
     return copy if isinstance(copy, ast.Copy) else None
 
 

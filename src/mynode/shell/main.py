@@ -10,9 +10,9 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
+from mynode.base.ids import DEFAULT_DATABASE
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_INTERRUPTED, exit_code
 from mynode.observability.logging import log_warnings_only
-from mynode.relation.database_names import FIRST_NAME
 from mynode.shell.formats import Format
 from mynode.shell.printer import Printer
 from mynode.shell.refusals import Refusals
@@ -31,7 +31,7 @@ class ShellOptions(Frozen):
     file: str | None
     output_format: Format
     keeps_going: bool
-    database: str = FIRST_NAME
+    database: str = DEFAULT_DATABASE
     for_spreadsheet: bool = False
 
 

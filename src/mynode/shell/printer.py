@@ -7,8 +7,8 @@ from itertools import islice
 from typing import Final, TextIO
 
 import trio
-from rich.table import Table
 from rich.text import Text
+lazy from rich.table import Table
 
 from mynode.base.errors import MyNodeError
 from mynode.client.result import Result

@@ -9,7 +9,7 @@ from itertools import chain
 from typing import Final
 
 import trio
-from trio_util import wait_any
+lazy from trio_util import wait_any
 
 from mynode.base.errors import ConfigError, ConnectionFailedError, MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.client.client import Client
@@ -24,12 +24,12 @@ from mynode.shell.copying import (
     query_of,
     split_command,
 )
-from mynode.shell.meta_commands import run_command
 from mynode.shell.printer import Printer
 from mynode.shell.progress import progress_text, showing_progress
 from mynode.shell.refusals import Refusals
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
+lazy from mynode.shell.meta_commands import run_command
 
 CANCEL_TIMEOUT_S: Final = 2.0
 """How long the shell waits for the answer to a cancelled statement."""

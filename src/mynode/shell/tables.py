@@ -12,8 +12,8 @@ from typing import Final, NoReturn, TextIO, TypeAlias
 from rich import box
 from rich.cells import cell_len, chop_cells
 from rich.console import Console
-from rich.table import Table
 from rich.text import Text
+lazy from rich.table import Table
 
 from mynode.base.process.standard_streams import ESCAPES
 from mynode.client.result import Result

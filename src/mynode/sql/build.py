@@ -9,22 +9,24 @@ from mynode.relation.names import INTERNAL, RelationKey, name_of, schema_of, sea
 from mynode.relation.routines import Routine
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.ddl import build as ddl
-from mynode.sql.ddl.schema_changes import create_table_as, when_settled
-from mynode.sql.execution import analyze, copied, operators
+from mynode.sql.execution import copied, operators
 from mynode.sql.execution.build import Builder
-from mynode.sql.execution.changes import BulkInsert
 from mynode.sql.execution.context import Execute, ExecutionContext, Export, letting_go, typed_if_deep
 from mynode.sql.execution.key_ranges import ranges_of, rows_in
 from mynode.sql.execution.output import long_ordinals, select
-from mynode.sql.optimizer.paths.costs import estimates_of
-from mynode.sql.physical import statements, vector_forms
+from mynode.sql.physical import statements
 from mynode.sql.physical.demands import ALL_ROWS
-from mynode.sql.physical.explain import Explained, Explanation
 from mynode.sql.physical.lower_statements import StatementLowering
 from mynode.sql.physical.scans import lowered_scan
 from mynode.values.types import Row
+lazy from mynode.sql.ddl import build as ddl
+lazy from mynode.sql.ddl.schema_changes import create_table_as, when_settled
+lazy from mynode.sql.execution import analyze
+lazy from mynode.sql.execution.changes import BulkInsert
 lazy from mynode.sql.execution.vectors.export import exported
+lazy from mynode.sql.optimizer.paths.costs import estimates_of
+lazy from mynode.sql.physical import vector_forms
+lazy from mynode.sql.physical.explain import Explained, Explanation
 
 
 class StatementBuilder:

@@ -67,7 +67,6 @@ from mynode.sql.binding.reliance import Reliance
 from mynode.sql.binding.session_context import SessionContext, session_context
 from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.catalog.objects import CatalogObjects
-from mynode.sql.execution import prepared_calls
 from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.single_flight import SingleFlight
@@ -83,6 +82,7 @@ from mynode.sql.syntax.parser import parse
 from mynode.sql.syntax.parser.frequent import parse_frequent
 from mynode.sql.syntax.similar import General
 from mynode.values.types import LOOSE_TEXTS, TEXT, UNKNOWN, VARCHAR, Row, SqlType, python_types
+lazy from mynode.sql.execution import prepared_calls
 
 DeclaredTypes: TypeAlias = dict[int, SqlType]
 """The parameter types known before planning, by parameter number."""

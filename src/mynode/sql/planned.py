@@ -41,8 +41,7 @@ from mynode.sql.binding.session_context import SessionContext, in_session, sessi
 from mynode.sql.binding.whole_types import deep
 from mynode.sql.build import StatementBuilder as Builder
 from mynode.sql.ddl.dependents import with_dependents
-from mynode.sql.execution import copied, literal_casts, suspended
-from mynode.sql.execution.changes import BulkInsert
+from mynode.sql.execution import copied, literal_casts
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, map_batches
 from mynode.sql.functions import row_versions
 from mynode.sql.functions.object_names import named_object
@@ -65,6 +64,8 @@ from mynode.sql.variants.dispatch import Variants
 from mynode.values.padding import Convert, changed_rows, for_parts, has_chars, reader, speller
 from mynode.values.types import JSON, TEXT, Row, SqlType, collated, has_rows, is_composite, uncollated
 lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.execution import suspended
+lazy from mynode.sql.execution.changes import BulkInsert
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions

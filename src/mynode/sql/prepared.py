@@ -25,10 +25,10 @@ from mynode.sql.binding.parameters import (
 from mynode.sql.binding.privileges import hide_unreadable_rows
 from mynode.sql.execution import copied
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext, Export, Memory
-from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.planned import Planned
 from mynode.sql.syntax.similar import General
 from mynode.values.types import Row, python_types
+lazy from mynode.sql.execution.suspended import SuspendedQuery
 
 if TYPE_CHECKING:
     from mynode.sql.engine import SqlEngine

@@ -62,7 +62,7 @@ from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.databases import was_dropped
 from mynode.relation.keys import CATALOG_END, row_prefix
-from mynode.transactions import loads, lock_order
+from mynode.transactions import lock_order
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
@@ -70,9 +70,10 @@ from mynode.transactions.guards import Guard, all_hold
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.lock_messages import Busy, TurnedAway
-from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
-from mynode.transactions.routine_locks import RoutineLocks
 from mynode.transactions.schema_locks import SchemaGuard
+lazy from mynode.transactions import loads
+lazy from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
+lazy from mynode.transactions.routine_locks import RoutineLocks
 
 _THOROUGH_RUNS: Final = 2
 """So many runs of a statement are repeated even if only its searches have changed; a busy table always changes."""

@@ -10,9 +10,9 @@ from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term
-from mynode.machine.outcomes import stored_outcome
-from mynode.mvcc.locks import Locks
-from mynode.mvcc.view import ReadView
+lazy from mynode.machine.outcomes import stored_outcome
+lazy from mynode.mvcc.locks import Locks
+lazy from mynode.mvcc.view import ReadView
 
 EPOCH_BITS: Final = 20
 """The low bits of an epoch count. The others are chosen at random when the node starts."""

@@ -37,7 +37,7 @@ from mynode.relation.names import PUBLIC, is_temporary, name_of, qualified, sche
 from mynode.relation.roles import EVERYBODY
 from mynode.relation.routines import Routine
 from mynode.relation.schema import Table, View, ViewUse
-from mynode.sql import cascade, plan
+from mynode.sql import plan
 from mynode.sql.binding.bound_trees import binding, written_text
 from mynode.sql.binding.names import current_catalog, shown, use_types
 from mynode.sql.binding.parameters import ParameterTypes
@@ -48,17 +48,18 @@ from mynode.sql.functions.registry import is_aggregate
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.parsed import ParsedStatement, parsed_from
 from mynode.sql.plan.result import Completion
-from mynode.sql.planning.definitions import binder_of, in_place, is_in_utc, table_of
-from mynode.sql.routines.bound_bodies import defined_body, sql_in
-from mynode.sql.schema.defining import defined
-from mynode.sql.schema.open_constants import closed
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse, parse_stored_expression, parse_stored_query
 from mynode.sql.syntax.references import named_tables
 from mynode.sql.syntax.tokens import split_statements
 from mynode.upgrade.tasks import Task
 from mynode.values.time_zones import zone_named
+lazy from mynode.sql import cascade
+lazy from mynode.sql.planning.definitions import binder_of, in_place, is_in_utc, table_of
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.routines.bound_bodies import defined_body, sql_in
+lazy from mynode.sql.schema.defining import defined
+lazy from mynode.sql.schema.open_constants import closed
 
 # --- reading ----------------------------------------------------------------------------------------------------------
 

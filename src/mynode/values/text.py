@@ -26,7 +26,6 @@ from mynode.base.sql_errors import (
     NumericOutOfRangeError,
     SqlError,
 )
-from mynode.values import json_paths
 from mynode.values.arrays import Vector, format_array, parse_array, short_array_text, simple_texts
 from mynode.values.binary import format_bytes, parse_bytes
 from mynode.values.bit_strings import parse_bits
@@ -91,6 +90,7 @@ from mynode.values.types import (
     Value,
     is_extended_type,
 )
+lazy from mynode.values import json_paths
 lazy from mynode.values.embeddings import forms as embedding_forms
 lazy from mynode.values.extended import api as extended_types
 

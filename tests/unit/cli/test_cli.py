@@ -137,4 +137,4 @@ def test_an_interrupt_is_one_line(mynode: Mynode, monkeypatch: pytest.MonkeyPatc
         raise BaseExceptionGroup("of a nursery", [KeyboardInterrupt()])
 
     monkeypatch.setattr(subcommands, "app", interrupted)
-    assert mynode("sql") == (130, "", "mynode: interrupted\n")
+    assert mynode("status") == (130, "", "mynode: interrupted\n")

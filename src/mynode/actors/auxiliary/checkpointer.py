@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterator
 from contextlib import suppress
 from typing import Final, assert_never
 
-import structlog
 import trio
 
 from mynode.actors.log_store import FULL_DISK_RETRY_S
@@ -37,6 +36,7 @@ from mynode.base.limits import (
     MIN_LOG_MARGIN_BYTES,
     SNAPSHOT_IDLE_S,
 )
+from mynode.base.log import Log
 from mynode.base.measures import Checkpoints
 from mynode.machine.machine import Machine
 from mynode.raft.effects import InstallSnapshot, LoadSnapshot, Snapshot, StoreSnapshotChunk
@@ -48,7 +48,7 @@ from mynode.storage.pages.compaction import LENIENT, THOROUGH, WORTHWHILE_PAGES,
 from mynode.storage.pages.format import PAGE_BYTES
 from mynode.storage.pages.held import HeldCheckpoint
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 CHECKPOINT_INTERVAL_S: Final = 30.0
 """A checkpoint begins after this time, after `limits.CHECKPOINT_ENTRIES` or after `limits.CHECKPOINT_BYTES`, whichever

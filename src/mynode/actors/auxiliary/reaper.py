@@ -4,7 +4,6 @@ from __future__ import annotations
 
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.cluster_client import ANSWER_PATIENCE_S, ClusterClient
@@ -15,11 +14,12 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import WakeUp
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
+from mynode.base.log import Log
 from mynode.machine.commands import EndIdsCommand
 from mynode.mvcc.taken_ids import taken_in
 from mynode.session.backends import Backends
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 INTERVAL_S: Final = 2.0
 SILENCE_S: Final = 10.0

@@ -6,7 +6,6 @@ from math import inf
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.cluster_client import ClusterClient
@@ -18,12 +17,13 @@ from mynode.actors.plumbing.ports import SessionPort
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.protocol import WakeUp
 from mynode.base.ids import NodeId
+from mynode.base.log import Log
 from mynode.relation.names import TEMPORARY
 from mynode.relation.temporary import temporary_schemas
 from mynode.session.data import SessionRegistry
 from mynode.session.roaming import ROAMING_SCHEMAS, pid_of_schema
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 INTERVAL_S: Final = 60.0
 

@@ -7,7 +7,6 @@ from math import inf
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.newest_view import NewestView
@@ -16,6 +15,7 @@ from mynode.actors.plumbing.ports import SessionPort
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
+from mynode.base.log import Log
 from mynode.mvcc.keyspace import CATALOG, INDEXES
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -27,7 +27,7 @@ from mynode.relation.statistics.records import expression_slots, statistics_of
 from mynode.relation.statistics.sampling import changes_of
 from mynode.sql.syntax.keywords import always_quoted
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 INTERVAL_S: Final = 5.0
 _AGAIN_AFTER_S: Final = 60.0

@@ -19,7 +19,6 @@ from random import Random
 from typing import Final
 
 import msgspec
-import structlog
 import trio
 from trio_util import move_on_when
 
@@ -33,6 +32,7 @@ from mynode.backup.continuous.standing import SLOT, Standing, behind_since_ms, s
 from mynode.base.errors import ConfigError, MyNodeError, NodeBusyError
 from mynode.base.frozen import replace
 from mynode.base.limits import BACKUP_INTERVAL_S, BACKUP_LATE_S
+from mynode.base.log import Log
 from mynode.base.versions import FORMAT
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
@@ -42,7 +42,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.slots import Slot, find_slot
 from mynode.mvcc.view import ReadView
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _ID_BYTES: Final = 8
 

@@ -13,7 +13,6 @@ from __future__ import annotations
 
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.cleaner import Cleaner, not_past_transactions
@@ -25,13 +24,14 @@ from mynode.actors.shared.space import DiskSpace
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import COLLECT_INTERVAL_S
+from mynode.base.log import Log
 from mynode.machine.commands import CollectCommand, StageCommand
 from mynode.machine.staging import unpublished
 from mynode.mvcc.garbage import Collection, Sweep
 from mynode.mvcc.overlay import OverlaidTree, without_overlays
 from mynode.mvcc.retention import retention_of, watermark
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 SILENCE_S: Final = 20.0
 """The transactions of a node that does not answer keep the watermark where it is for this long."""

@@ -14,18 +14,18 @@ from __future__ import annotations
 
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MIB, SLOT_INTERVAL_S
+from mynode.base.log import Log
 from mynode.mvcc.slots import Slot, all_slots, current_position
 from mynode.relation.databases import outlasts
 from mynode.session.system_settings import slot_limit_bytes
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _SILENCE_S: Final = 20.0
 """A temporary slot outlasts the silence of its session's node for this long."""

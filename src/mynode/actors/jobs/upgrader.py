@@ -10,7 +10,6 @@ from itertools import islice
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode import __version__
@@ -22,6 +21,7 @@ from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.shared.releases import PeerReleases
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
+from mynode.base.log import Log
 from mynode.base.sql_errors import InvalidObjectDefinitionError
 from mynode.base.versions import FORMAT
 from mynode.machine.commands import TransactionCommand
@@ -35,7 +35,7 @@ from mynode.upgrade import isolation_levels
 from mynode.upgrade.migration import STEPS
 from mynode.upgrade.tasks import Task
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 RETRY_S: Final = 1.0
 _TASK_TIMEOUT_S: Final = 7 * 24 * 3600

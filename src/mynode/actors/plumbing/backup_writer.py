@@ -19,21 +19,21 @@ from itertools import count
 from typing import Final
 
 import msgspec
-import structlog
 import trio
 
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.threads import RunBlocking
-from mynode.backup.continuous.archive import Archive, Block, encode_block, file_name
-from mynode.backup.continuous.extraction import base_blocks, commit_blocks
 from mynode.backup.continuous.manifest import File, Manifest
 from mynode.base.errors import CorruptionError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import BACKUP_FILE_BYTES, BACKUP_INTERVAL_S, KIB
+from mynode.base.log import Log
 from mynode.mvcc.retention import RETENTION_KEY, setting_in
 from mynode.mvcc.slots import Slot, check_valid, find_slot
+lazy from mynode.backup.continuous.archive import Archive, Block, encode_block, file_name
+lazy from mynode.backup.continuous.extraction import base_blocks, commit_blocks
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _TURN_BYTES: Final = 64 * KIB
 """After so many bytes, the node's other tasks have a turn."""

@@ -24,7 +24,6 @@ from itertools import chain
 from math import inf
 from typing import Any, TypeAlias
 
-import structlog
 import trio
 from msgspec import Struct
 
@@ -38,6 +37,7 @@ from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.ids import SessionId
 from mynode.base.invariant import invariant, without_message
 from mynode.base.limits import SHORT_ROWS_BYTES
+from mynode.base.log import Log
 from mynode.base.pausing import Overrun, each_in_turn, paced
 from mynode.mvcc.view import ReadView
 from mynode.session.api import (
@@ -53,7 +53,7 @@ from mynode.session.statement import Statement
 from mynode.session.steps import SNAPSHOT, Steps
 from mynode.values.sizes import estimated_bytes
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 @dataclass(slots=True, eq=False)

@@ -27,7 +27,6 @@ from datetime import UTC, datetime
 from ipaddress import IPv6Address, ip_address
 from typing import Any, Final, Literal, TypeAlias
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.ports import SessionPort
@@ -35,6 +34,7 @@ from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.certificates import user_of
 from mynode.base.security.cluster_token import ClusterToken
@@ -42,7 +42,7 @@ from mynode.base.security.scram import SALT_BYTES, ServerExchange, Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 Authentication: TypeAlias = Literal["auto", "required", "trust"]
 FAILURE_S: Final = 1.0

@@ -8,7 +8,6 @@ from enum import Enum
 from math import inf
 from typing import Any, Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.connection import Connection
@@ -19,13 +18,14 @@ from mynode.base.errors import CorruptionError, MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
+from mynode.base.log import Log
 from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
 from mynode.session.backends import Activity, terminated
 from mynode.session.effects import Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
 from mynode.session.session import Session
 from mynode.session.vacuum import Vacuum
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 _WAITS: Final[Mapping[type, str]] = {
     OpenView: "view_ms",

@@ -22,7 +22,6 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId, Term
 from mynode.base.measures import Measures
 from mynode.base.versions import FORMAT
-from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message
@@ -31,6 +30,7 @@ from mynode.session.api import ClientState, KnownMembers, SessionRequest, Statem
 from mynode.session.batch_messages import BatchMessage
 from mynode.session.signals import Signal
 from mynode.transactions.lock_messages import LockMessage
+lazy from mynode.mvcc.view import ReadView
 
 if TYPE_CHECKING:
     from mynode.actors.plumbing.logins import Caller, Logins

@@ -18,10 +18,10 @@ from typing import Annotated, Final, TypeAlias
 
 from msgspec import Meta
 
-from mynode.base.disk.ballast import LAST_BYTES
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_RESERVE_BYTES, MIB, MIN_RESERVE_BYTES
-from mynode.machine.demands import Purpose
+lazy from mynode.base.disk.ballast import LAST_BYTES
+lazy from mynode.machine.demands import Purpose
 
 _Bytes: TypeAlias = Annotated[int, Meta(ge=-(2**62), le=2**62)]
 

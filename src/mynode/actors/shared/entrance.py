@@ -9,11 +9,9 @@ import trio
 
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.connection import Connection, FrontConnection
-from mynode.actors.plumbing.logins import Caller, Logins
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import ClientConnection
 from mynode.actors.plumbing.published import Published, PublishedRaft
-from mynode.actors.plumbing.relay import Guest, Relay
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import (
@@ -37,6 +35,8 @@ from mynode.session.api import (
 )
 from mynode.session.data import SessionRegistry
 from mynode.session.relay import Pong
+lazy from mynode.actors.plumbing.logins import Caller, Logins
+lazy from mynode.actors.plumbing.relay import Guest, Relay
 
 
 class Entrance:

@@ -4,11 +4,10 @@ from __future__ import annotations
 
 from enum import Enum
 
-import structlog
-
 from mynode.base.errors import NoQuorumError
+from mynode.base.log import Log
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 class Trouble(Enum):

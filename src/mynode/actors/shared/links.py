@@ -19,7 +19,6 @@ from math import inf
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
@@ -30,9 +29,10 @@ from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
 from mynode.base.limits import MAX_PEERS, PEER_OUTBOX_MESSAGES
+from mynode.base.log import Log
 from mynode.raft.membership import Membership
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 LINGER_S: Final = 10.0
 """A link to a node that is not a member is closed this long after the last message to it."""

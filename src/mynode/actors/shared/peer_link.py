@@ -7,7 +7,6 @@ from math import inf
 from random import Random
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
@@ -16,9 +15,10 @@ from mynode.actors.protocol import LinkBroken, PeerBatch, RaftMessage
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 FIRST_RETRY_S: Final = 0.05
 LAST_RETRY_S: Final = 1.0

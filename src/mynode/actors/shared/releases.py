@@ -8,7 +8,6 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-import structlog
 import trio
 
 from mynode import __version__
@@ -16,12 +15,13 @@ from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.ids import NodeId
+from mynode.base.log import Log
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
 from mynode.mvcc.cluster_version import cluster_version, is_empty, named_nodes
 from mynode.upgrade import isolation_levels
 from mynode.values.rules import differing
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 
 class PeerReleases:

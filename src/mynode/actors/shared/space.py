@@ -24,7 +24,6 @@ from dataclasses import replace
 from math import inf
 from typing import Final
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
@@ -39,12 +38,13 @@ from mynode.base.disk.ballast import BallastedDisk
 from mynode.base.errors import CorruptionError, ReserveError, ScatteredWritesError
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import COLLECT_STEP_LEAVES, KIB, MAX_RESERVE_BYTES, MIB, MIN_LOG_MARGIN_BYTES
+from mynode.base.log import Log
 from mynode.machine.demands import MOST_COPIED_BYTES, Demand, Purpose, copied_bytes, unfolded_bytes
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 LOOK_AGAIN_S: Final = 0.02
 """For a command that waits for room."""

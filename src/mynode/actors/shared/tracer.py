@@ -16,7 +16,6 @@ from collections import OrderedDict, deque
 from collections.abc import Callable, Iterable, Sequence
 from typing import Final, TypeAlias
 
-import structlog
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
@@ -24,12 +23,13 @@ from mynode.actors.plumbing.ports import PeerMessage, TraceMessage, TraceRequest
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.base.frozen import Frozen
 from mynode.base.ids import TRACED, NodeId, ProposalId
+from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.raft.messages import Entry
 from mynode.session.effects import CollectedMarks
 from mynode.session.tracing import Point, Trace
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 TRACES_KEPT: Final = 256
 COLLECT_TIMEOUT_S: Final = 0.5

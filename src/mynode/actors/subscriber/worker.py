@@ -18,7 +18,6 @@ from random import Random
 from typing import Final
 
 import msgspec
-import structlog
 import trio
 
 from mynode.actors.plumbing.newest_view import NewestView
@@ -29,6 +28,7 @@ from mynode.actors.subscriber.connection import SourceConnection, TextRow
 from mynode.actors.subscriber.publisher import PublishedTable, Publisher, copied_row, publisher_of
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import without_message
+from mynode.base.log import Log
 from mynode.base.sql_errors import SerializationFailureError, SourceError
 from mynode.relation.catalog import Catalog
 from mynode.relation.pgoutput import lsn_text
@@ -38,7 +38,7 @@ from mynode.sql.subscriptions import steps
 from mynode.sql.subscriptions.progress import slot_lost
 from mynode.sql.subscriptions.source import Login
 
-log = structlog.get_logger(__name__)
+log = Log(__name__)
 
 STATUS_INTERVAL_S: Final = 1.0
 """The source hears the position this often, and one without changes is stored at most this often."""

@@ -31,15 +31,6 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import INTERNAL
 from mynode.sql import plan
-from mynode.sql.binding import ordered_sets, window_calls
-from mynode.sql.binding.aggregate_calls import (
-    aggregate_call,
-    check_clauses,
-    check_plain_call,
-    finished,
-    grouping_call,
-)
-from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 from mynode.sql.binding.coercion import (
     TYPE_OF,
     TYPE_OF_FIRST,
@@ -143,6 +134,15 @@ from mynode.values.types import (
     is_collatable,
     is_in_pg_type,
 )
+lazy from mynode.sql.binding import ordered_sets, window_calls
+lazy from mynode.sql.binding.aggregate_calls import (
+    aggregate_call,
+    check_clauses,
+    check_plain_call,
+    finished,
+    grouping_call,
+)
+lazy from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.sql_json import api as sql_json

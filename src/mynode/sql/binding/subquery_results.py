@@ -9,7 +9,6 @@ from typing import TYPE_CHECKING, Final, TypeAlias, assert_never
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.sql import plan
-from mynode.sql.binding.arrays import gathered
 from mynode.sql.binding.notes import current_notes
 from mynode.sql.binding.predicates import negated
 from mynode.sql.binding.row_values import row_value
@@ -36,6 +35,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import BOOLEAN, RECORD, SqlType
+lazy from mynode.sql.binding.arrays import gathered
 
 if TYPE_CHECKING:
     from mynode.sql.binding.binder import Binder

@@ -26,18 +26,8 @@ from mynode.relation.schema import (
     ViewColumn,
 )
 from mynode.sql.binding.bound_trees import own_columns
-from mynode.sql.binding.index_expressions import column_names, column_types
 from mynode.sql.binding.privileges import access_of
-from mynode.sql.catalog import view_definition
 from mynode.sql.catalog.access_tables import access_list, column_access_lists
-from mynode.sql.catalog.definitions import (
-    default_of,
-    index_definition,
-    index_expressions,
-    is_unique,
-    method_of,
-    pattern_classes,
-)
 from mynode.sql.catalog.filling import Filling, by_name, by_oid
 from mynode.sql.catalog.fixed_tables import HEAP, operator_class
 from mynode.sql.catalog.index_methods import METHODS
@@ -51,6 +41,16 @@ from mynode.sql.functions.catalog import OWNER
 from mynode.sql.functions.sequences import SEQUENCE_STATE
 from mynode.values.arrays import Vector
 from mynode.values.types import ObjectId, Row
+lazy from mynode.sql.binding.index_expressions import column_names, column_types
+lazy from mynode.sql.catalog import view_definition
+lazy from mynode.sql.catalog.definitions import (
+    default_of,
+    index_definition,
+    index_expressions,
+    is_unique,
+    method_of,
+    pattern_classes,
+)
 
 CLASS_OID: Final = 1_259
 TYPE_OID: Final = 1_247

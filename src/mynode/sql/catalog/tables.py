@@ -24,7 +24,6 @@ from mynode.sql.binding.names import STATEMENT_VIEWS, VIRTUAL_SCHEMAS, TableName
 from mynode.sql.binding.privileges import PRIVATE_TABLES
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.session_context import session_context
-from mynode.sql.catalog import dependency_tables, information_schema
 from mynode.sql.catalog.access_tables import ACCESS_TABLES, OF_CURRENT_ROLE
 from mynode.sql.catalog.activity import ACTIVITY_TABLES
 from mynode.sql.catalog.filling import Filling
@@ -43,6 +42,7 @@ from mynode.sql.syntax import ast
 from mynode.values.intervals import Interval
 from mynode.values.time_zones import database_zone, zone_names
 from mynode.values.types import C_COLLATION, Row, Value, collated, is_collatable
+lazy from mynode.sql.catalog import dependency_tables, information_schema
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.policies import api as policies

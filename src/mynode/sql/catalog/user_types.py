@@ -6,11 +6,11 @@ from collections.abc import Iterator
 
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Check, Schema, UserType
-from mynode.sql.catalog.definitions import stored_text, with_type
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.owners import checksum_oids
 from mynode.sql.catalog.types import kind_of, type_rows
 from mynode.values.types import Row, array_of
+lazy from mynode.sql.catalog.definitions import stored_text, with_type
 
 
 def user_types(catalog: Catalog) -> Iterator[tuple[Schema, UserType]]:

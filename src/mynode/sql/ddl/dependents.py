@@ -15,9 +15,9 @@ from mynode.sql import plan
 from mynode.sql.binding.names import use_types
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.result import Notice
-from mynode.sql.schema import open_constants
 from mynode.sql.syntax import ast
 lazy from mynode.sql import cascade
+lazy from mynode.sql.schema import open_constants
 
 
 def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan, before: Catalog) -> Execute:

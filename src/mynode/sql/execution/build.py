@@ -14,16 +14,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import NO_ID
 from mynode.sql import plan
-from mynode.sql.execution import (
-    analyze,
-    changes,
-    dependent_join,
-    foreign_keys,
-    insert_or,
-    merge,
-    numbered_rows,
-    with_changes,
-)
+from mynode.sql.execution import numbered_rows
 from mynode.sql.execution.build_queries import QueryBuilder
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
@@ -35,6 +26,7 @@ from mynode.sql.physical.statements import Writing
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.parts import assigned_by
 from mynode.values.types import Row
+lazy from mynode.sql.execution import analyze, changes, dependent_join, foreign_keys, insert_or, merge, with_changes
 lazy from mynode.sql.partitions import api as partitions
 lazy from mynode.sql.routines import api as routines
 

@@ -16,39 +16,41 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.execution import (
-    adaptive,
-    analyze,
     copied,
-    dependent_join,
     function_rows,
-    grouping,
     hashed_subplan,
     index_expressions,
-    lookups,
-    merge,
     numbered_rows,
     operators,
-    recursion,
     scan,
-    set_operations,
-    windows,
-    with_changes,
     with_queries,
 )
 from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf, Source
-from mynode.sql.execution.joins import (
+from mynode.sql.physical import nodes as physical
+from mynode.sql.physical.nodes import RowNode
+from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Constant, Expression, PlanColumn, conjunction
+from mynode.values.types import BOOLEAN, SHORT_TYPES, Row
+lazy from mynode.sql.execution import (
+    adaptive,
+    analyze,
+    dependent_join,
+    grouping,
+    lookups,
+    merge,
+    recursion,
+    set_operations,
+    windows,
+    with_changes,
+)
+lazy from mynode.sql.execution.joins import (
     JoinSide,
     hash_joined,
     inner_match,
     lookup_joined,
     tested_match,
 )
-from mynode.sql.execution.sort import sort_passes, sorted_rows
-from mynode.sql.physical import nodes as physical
-from mynode.sql.physical.nodes import RowNode
-from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Constant, Expression, PlanColumn, conjunction
-from mynode.values.types import BOOLEAN, SHORT_TYPES, Row
+lazy from mynode.sql.execution.sort import sort_passes, sorted_rows
 lazy from mynode.sql.execution.vectors import build as vectors
 
 _COUNTED: Final = Constant(True, BOOLEAN)

@@ -27,7 +27,6 @@ from mynode.relation.references import IS_REPLICA
 from mynode.sql.binding.names import use_types
 from mynode.sql.binding.privileges import check_may_be_replica
 from mynode.sql.binding.usable_path import use_usable_path
-from mynode.sql.catalog import facts
 from mynode.sql.catalog.objects import CatalogObjects, objects_of
 from mynode.sql.execution.deferral import Deferral
 from mynode.sql.execution.work_memory import allowance
@@ -37,6 +36,7 @@ from mynode.sql.physical.shown import Measure
 from mynode.sql.plan.result import Completion
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row, Value
+lazy from mynode.sql.catalog import facts
 
 if TYPE_CHECKING:
     from mynode.sql.catalog.facts import CatalogFacts

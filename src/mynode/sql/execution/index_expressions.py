@@ -14,8 +14,6 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, RowTerms, use_expressions
 from mynode.relation.definitions import is_bound, uses_in
 from mynode.relation.schema import NO_ID, Index, Table
-from mynode.sql.binding import index_rules
-from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 from mynode.sql.binding.names import current_catalog, use_types
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.stored_expressions import over_stored_row
@@ -26,6 +24,8 @@ from mynode.sql.plan.implication import all_imply
 from mynode.values.rules import Rules
 from mynode.values.styles import USUAL_STYLES, styles, usual_styles
 from mynode.values.types import Row, Value
+lazy from mynode.sql.binding import index_rules
+lazy from mynode.sql.binding.index_expressions import BoundIndex, bound_index, shown_keys
 lazy from mynode.sql.inverted import api as inverted
 lazy from mynode.sql.routines import api as routines
 

@@ -18,11 +18,11 @@ from mynode.sql import plan
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.physical.nodes import TableAccess
-from mynode.sql.physical.vector_forms import simple_ranges
 from mynode.sql.plan.expressions import Expression
 from mynode.values.key_codec import column_encoder
 from mynode.values.row_addresses import key_at
 from mynode.values.types import Row, Value
+lazy from mynode.sql.physical.vector_forms import simple_ranges
 
 Ranges: TypeAlias = Callable[[ExecutionContext], list[KeyLimits]]
 """They are in ascending order, apart from each other, and not empty."""

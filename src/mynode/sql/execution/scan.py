@@ -28,16 +28,16 @@ from mynode.relation.paths import AccessPath, KeyLimits, check_deleted
 from mynode.relation.records import record_decoder, scan_decoder
 from mynode.relation.rows import TableRows
 from mynode.sql import plan
-from mynode.sql.execution import adaptive
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Batches, ExecutionContext, RowsOf
 from mynode.sql.execution.key_ranges import grid_of, key_encoder, prefixes_of, ranges_of
-from mynode.sql.execution.prefilter import RowPrefilter
-from mynode.sql.execution.sort import rows_wanted
 from mynode.sql.physical.demands import FIRST_LOOKUPS
 from mynode.sql.physical.nodes import FirstBatch, Reads, Scan
 from mynode.sql.plan.expressions import Constant
 from mynode.values.types import Row
+lazy from mynode.sql.execution import adaptive
+lazy from mynode.sql.execution.prefilter import RowPrefilter
+lazy from mynode.sql.execution.sort import rows_wanted
 lazy from mynode.sql.inverted import api as inverted
 
 FirstRows: TypeAlias = Callable[[ExecutionContext], int]

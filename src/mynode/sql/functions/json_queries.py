@@ -9,13 +9,13 @@ from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import InvalidParameterValueError, SingletonJsonItemRequiredError, StatementTooComplexError
 from mynode.sql.functions.function import Function
-from mynode.sql.functions.json_searches import SUPPRESSED, Item, Items, PathCompiler, Scope, Search
 from mynode.sql.functions.json_times import time_text
 from mynode.sql.functions.series import returning
 from mynode.values.documents import Jsonb
-from mynode.values.json_paths import parsed
 from mynode.values.json_texts import quoted, written_array
 from mynode.values.types import BOOLEAN, JSONB, JSONPATH
+lazy from mynode.sql.functions.json_searches import SUPPRESSED, Item, Items, PathCompiler, Scope, Search
+lazy from mynode.values.json_paths import parsed
 
 _NO_VARIABLES: Final = Jsonb("{}")
 _KEPT: Final = 256

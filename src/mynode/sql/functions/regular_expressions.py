@@ -15,10 +15,10 @@ from mynode.sql.functions.function import Failure, Function
 from mynode.sql.functions.series import returning
 from mynode.sql.functions.standard_patterns import standard_parts
 from mynode.values.portions import find, joined
-from mynode.values.regex.dissection import Span
-from mynode.values.regex.matching import Pattern
 from mynode.values.regex.tokens import LETTERS, Options
 from mynode.values.types import BOOLEAN, INTEGER, TEXT, Row, array_of
+lazy from mynode.values.regex.dissection import Span
+lazy from mynode.values.regex.matching import Pattern
 
 _KEPT: Final = 128
 _MOST_PATTERN_CHARS: Final = 10_000

@@ -20,14 +20,9 @@ from mynode.base.invariant import unreachable
 from mynode.base.once import once
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows
-from mynode.sql.optimizer.paths.costs import left_goes_first
-from mynode.sql.optimizer.paths.fallbacks import counted_scans
 from mynode.sql.physical import nodes as physical
-from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import ALL_ROWS, FIRST_LOOKUPS, SOME_ROWS, Demand, demands_below
 from mynode.sql.physical.dependent_joins import lowered_apply
-from mynode.sql.physical.lookups import batched_lookups
-from mynode.sql.physical.lower_vectors import by_identity, hash_instead, lowered_part, sorted_grouping
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.scans import first_batch, is_single_row, lowered_scan, prefilter
 from mynode.sql.plan.effects import computes_volatile, may_run_ahead
@@ -45,6 +40,11 @@ from mynode.sql.plan.parts import (
     nodes,
     outer_columns,
 )
+lazy from mynode.sql.optimizer.paths.costs import left_goes_first
+lazy from mynode.sql.optimizer.paths.fallbacks import counted_scans
+lazy from mynode.sql.physical import vector_forms
+lazy from mynode.sql.physical.lookups import batched_lookups
+lazy from mynode.sql.physical.lower_vectors import by_identity, hash_instead, lowered_part, sorted_grouping
 
 _MANY_OPERATORS: Final = 100
 _KEEP_NO_ROWS: Final = (

@@ -10,7 +10,6 @@ from mynode.sql import plan
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.optimizer.normalize.condition_order import early_parts
-from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import FEW_IN_LEAF, Demand
 from mynode.sql.physical.nodes import FirstBatch, Prefilter, Reads, Scan, VectorPrefilter, VectorScan
 from mynode.sql.physical.sizes import BULKY_BYTES, object_bytes
@@ -27,6 +26,7 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.values.types import JSONB, has_rows
+lazy from mynode.sql.physical import vector_forms
 
 _FEW_PASS: Final = 0.35
 """Without statistics, a range is estimated to keep a third. If many rows do pass, a stretch is still read by rows."""

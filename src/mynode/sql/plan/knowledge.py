@@ -15,11 +15,11 @@ from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
 from mynode.relation.schema import Table
-from mynode.relation.statistics.records import LONGEST_BYTES, ColumnStatistics, TableStatistics
 from mynode.sql.plan.expressions import Expression
 from mynode.values.key_codec import encode_value
 from mynode.values.sizes import value_bytes
 from mynode.values.types import Value
+lazy from mynode.relation.statistics.records import LONGEST_BYTES, ColumnStatistics, TableStatistics
 
 _BEYOND_LONG_VALUE: Final = 0.1
 """The share assumed for a range whose bound would take too long to encode."""

@@ -17,7 +17,6 @@ from mynode.base.limits import MAX_GROUPING_KEYS
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError, GroupingError, StatementTooComplexError
 from mynode.sql import plan
-from mynode.sql.binding.aggregate_calls import GROUPING
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.collating import without_order
 from mynode.sql.binding.notes import current_notes
@@ -44,6 +43,7 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import outer_columns
 from mynode.sql.syntax import ast
 from mynode.values.types import INTEGER, UNKNOWN, array_of
+lazy from mynode.sql.binding.aggregate_calls import GROUPING
 
 INTEGERS: Final = array_of(INTEGER) or INTEGER
 

@@ -27,7 +27,6 @@ from mynode.relation.acl import ANY_COLUMN
 from mynode.relation.roles import SELECT, UPDATE
 from mynode.relation.schema import View
 from mynode.sql import plan
-from mynode.sql.binding.aggregate_calls import sort_key
 from mynode.sql.binding.binder import Binder
 from mynode.sql.binding.bound_trees import bound
 from mynode.sql.binding.coercion import common_type
@@ -81,6 +80,7 @@ from mynode.sql.planning.with_uses import WithUses
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.types import BIGINT, RECORD
+lazy from mynode.sql.binding.aggregate_calls import sort_key
 
 
 class QueryPlanner:

@@ -22,38 +22,35 @@ from mynode.sql.binding.open_types import with_types
 from mynode.sql.binding.parameters import ParameterTypes
 from mynode.sql.binding.scope import ColumnIds
 from mynode.sql.binding.typed_calls import TypedCalls
-from mynode.sql.catalog import show
 from mynode.sql.plan.expressions import ColumnValue
 from mynode.sql.planning import with_changes
-from mynode.sql.planning.changes import ChangePlanner
 from mynode.sql.planning.locking import lock_tables
-from mynode.sql.planning.merge import MergePlanner
 from mynode.sql.planning.queries import QueryPlanner
 from mynode.sql.planning.with_uses import WithUses
-from mynode.sql.schema import (
-    alter_relation,
-    alter_table,
-    analyze,
-    comments,
-    foreign_keys,
-    generated,
-    indexes,
-    like,
-    schemas,
-    sequences,
-    truncate,
-    types,
-    views,
-)
-from mynode.sql.schema import tables as new_tables
+from mynode.sql.schema import analyze, foreign_keys, sequences, truncate
 from mynode.sql.syntax import ast
+lazy from mynode.sql.catalog import show
 lazy from mynode.sql.extensions import api as extensions
 lazy from mynode.sql.large_objects import api as large_objects
 lazy from mynode.sql.materialized import api as materialized
 lazy from mynode.sql.partitions import api as partitions
+lazy from mynode.sql.planning.changes import ChangePlanner
+lazy from mynode.sql.planning.merge import MergePlanner
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.replication import api as replication
 lazy from mynode.sql.routines import api as routines
+lazy from mynode.sql.schema import (
+    alter_relation,
+    alter_table,
+    comments,
+    generated,
+    indexes,
+    like,
+    schemas,
+    types,
+    views,
+)
+lazy from mynode.sql.schema import tables as new_tables
 lazy from mynode.sql.subscriptions import api as subscriptions
 lazy from mynode.upgrade import definitions as older_definitions
 

@@ -20,7 +20,6 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.registry import resolve_operator
 from mynode.sql.optimizer.normalize.fold_constants import is_truth_test
 from mynode.sql.optimizer.rewriting import change_expressions, rewrite_plan, rewrite_query
-from mynode.sql.optimizer.unnest.pull_up import existence
 from mynode.sql.plan.expressions import (
     Call,
     Case,
@@ -42,6 +41,7 @@ from mynode.sql.plan.parameters import is_of_parameters
 from mynode.sql.plan.parts import expressions
 from mynode.sql.variants.index_constants import replacement, tests_for_indexes
 from mynode.values.types import BIGINT, BOOLEAN, Row
+lazy from mynode.sql.optimizer.unnest.pull_up import existence
 
 _CHOOSING: Final = (plan.Filter, plan.Join, plan.Sort)
 _MOST_TESTS: Final = 64

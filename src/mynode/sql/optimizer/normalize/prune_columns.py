@@ -18,10 +18,10 @@ from mynode.base.pausing import with_pauses
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.rule import rule
 from mynode.sql.optimizer.rewriting import change_inputs
-from mynode.sql.optimizer.single_rows import is_one_to_one
 from mynode.sql.plan.effects import is_volatile, plan_is_volatile
 from mynode.sql.plan.expressions import ColumnValue, PlanColumn, columns_of
 from mynode.sql.plan.parts import expressions, outer_columns, with_scans
+lazy from mynode.sql.optimizer.single_rows import is_one_to_one
 
 type Wanted = Set[PlanColumn]
 type Descend = Callable[[plan.QueryNode, plan.QueryNode, Wanted], plan.QueryNode]

@@ -11,7 +11,6 @@ from mynode.base.frozen import Frozen
 from mynode.sql import plan
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.normalize.fold_constants import folded
-from mynode.sql.optimizer.single_rows import is_unique
 from mynode.sql.plan.expressions import (
     Call,
     Constant,
@@ -24,6 +23,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, NUMERIC, SHORT_TYPES
+lazy from mynode.sql.optimizer.single_rows import is_unique
 
 type Order = tuple[SortKey, ...]
 

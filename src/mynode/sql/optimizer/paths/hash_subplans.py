@@ -21,10 +21,10 @@ from __future__ import annotations
 
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.rule import rule
-from mynode.sql.optimizer.unnest.pull_up import pulled_up
 from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import as_outer, conjunction, is_volatile, outer_columns_of
 from mynode.sql.plan.parts import outer_columns
+lazy from mynode.sql.optimizer.unnest.pull_up import pulled_up
 
 
 @rule(plan.Filter)

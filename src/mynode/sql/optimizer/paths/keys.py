@@ -33,7 +33,6 @@ from mynode.sql.functions.conditional import choice
 from mynode.sql.functions.function import Function
 from mynode.sql.optimizer.comparisons import EQUALITIES, IS_NOT_NULL, IS_NULL, Comparison, comparisons
 from mynode.sql.optimizer.normalize.fold_constants import folded
-from mynode.sql.optimizer.paths.loose_bounds import loose_bounds
 from mynode.sql.optimizer.paths.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.plan.expressions import (
     And,
@@ -46,6 +45,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import address_of, outer_columns
 from mynode.values.types import SqlType
+lazy from mynode.sql.optimizer.paths.loose_bounds import loose_bounds
 
 MAX_POINTS: Final = 10_000
 """Conditions that would make more points than this stay in the filter."""

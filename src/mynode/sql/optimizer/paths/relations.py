@@ -15,13 +15,13 @@ from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows, tied_rows
-from mynode.sql.optimizer.paths.costs import cost_of, fraction_for
-from mynode.sql.optimizer.paths.fallbacks import with_sort
 from mynode.sql.optimizer.paths.goals import ALL_ROWS, Cut, Goal, Order
 from mynode.sql.optimizer.paths.plans import sorts_first
 from mynode.sql.plan.effects import can_fail_for_some_rows, is_volatile
 from mynode.sql.plan.expressions import PlanColumn
 from mynode.sql.plan.parts import nodes
+lazy from mynode.sql.optimizer.paths.costs import cost_of, fraction_for
+lazy from mynode.sql.optimizer.paths.fallbacks import with_sort
 
 BETTER: Final = 0.998
 """A plan beats an earlier candidate only if it costs less than this share, so that noise does not change plans."""

@@ -32,7 +32,6 @@ from typing import Final, override
 from mynode.sql import plan
 from mynode.sql.optimizer.paths.goals import ONE, Cut, Goal
 from mynode.sql.optimizer.paths.join_graph import is_join_tree
-from mynode.sql.optimizer.paths.joins import join_relation
 from mynode.sql.optimizer.paths.plans import with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations
 from mynode.sql.optimizer.paths.steps import Step
@@ -40,6 +39,7 @@ from mynode.sql.optimizer.paths.tables import SystemTable, Table
 from mynode.sql.optimizer.rewriting import rewrite_query
 from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
 from mynode.sql.plan.parts import below_filter, expressions, filter_conditions, inputs, nodes
+lazy from mynode.sql.optimizer.paths.joins import join_relation
 
 _RESULT: Final = Goal(is_result=True)
 _FIRST_ROW: Final = Goal(cut=Cut(ONE))

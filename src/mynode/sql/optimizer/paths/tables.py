@@ -31,11 +31,9 @@ from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows, has
 from mynode.sql.optimizer.normalize.join_arrays import elements_of
 from mynode.sql.optimizer.paths.goals import Firsts, Goal, Order
 from mynode.sql.optimizer.paths.keys import by_address, scans_of_path, unique_point, with_filter
-from mynode.sql.optimizer.paths.labels import by_labels
 from mynode.sql.optimizer.paths.orders import ordered_by, without_nulls
 from mynode.sql.optimizer.paths.plans import filter_of, union_of, with_only
 from mynode.sql.optimizer.paths.relations import Relation, Relations, cheapest
-from mynode.sql.optimizer.paths.skip_scans import first_of_groups, merged_scans, skip_scans
 from mynode.sql.optimizer.paths.usable_paths import UsablePath, usable_paths, with_primary_key
 from mynode.sql.optimizer.rewriting import column_for, with_key
 from mynode.sql.plan.expressions import (
@@ -55,6 +53,8 @@ from mynode.sql.plan.expressions import (
 from mynode.sql.plan.parts import outer_columns
 from mynode.values.compare import has_labels
 lazy from mynode.sql.inverted import api as inverted
+lazy from mynode.sql.optimizer.paths.labels import by_labels
+lazy from mynode.sql.optimizer.paths.skip_scans import first_of_groups, merged_scans, skip_scans
 
 _MOST_OPERANDS: Final = 16
 """An OR with more operands than this gets no union."""

@@ -32,14 +32,14 @@ from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.rules import normalize
 from mynode.sql.optimizer.rewriting import change_inputs, rewrite_query
 from mynode.sql.optimizer.selectivity import origin
-from mynode.sql.optimizer.single_rows import is_unique
-from mynode.sql.optimizer.unnest import joins, laterals
-from mynode.sql.optimizer.unnest.init_plans import with_guards_and_init_plans
-from mynode.sql.optimizer.unnest.pull_up import existence
-from mynode.sql.optimizer.unnest.push_domain import with_domain
 from mynode.sql.plan.effects import node_can_fail_for_some_rows, plan_is_volatile
 from mynode.sql.plan.expressions import ColumnValue, Expression, PlanColumn, columns_of
 from mynode.sql.plan.parts import expressions, inputs, nodes, outer_columns, table_scans
+lazy from mynode.sql.optimizer.single_rows import is_unique
+lazy from mynode.sql.optimizer.unnest import joins, laterals
+lazy from mynode.sql.optimizer.unnest.init_plans import with_guards_and_init_plans
+lazy from mynode.sql.optimizer.unnest.pull_up import existence
+lazy from mynode.sql.optimizer.unnest.push_domain import with_domain
 
 _FEW_ROWS: Final = 200
 """A left join gains nothing for so few outer rows."""

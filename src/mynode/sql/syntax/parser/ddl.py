@@ -5,10 +5,11 @@ from __future__ import annotations
 from dataclasses import replace
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import databases, indexes, roles, schemas, sequences, tables, types, views
+from mynode.sql.syntax.parser import databases, indexes, roles, schemas, views
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.names import ROLE_WORDS, parse_cascade, parse_relations, parse_tables
 from mynode.sql.syntax.parser.refused import refuse
+lazy from mynode.sql.syntax.parser import sequences, tables, types
 
 # --- CREATE ---------------------------------------------------------------------------------------------------------
 

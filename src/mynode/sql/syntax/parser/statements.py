@@ -8,7 +8,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import alter, copying, cursors, explain_options, maintenance, merge, roles
+from mynode.sql.syntax.parser import copying, cursors, explain_options, maintenance, merge, roles
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
@@ -22,6 +22,7 @@ from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_wi
 from mynode.sql.syntax.parser.refused import refuse
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
 from mynode.sql.syntax.tokens import END, STRING
+lazy from mynode.sql.syntax.parser import alter
 
 
 def parse_statement(cursor: Cursor) -> ast.Statement:
