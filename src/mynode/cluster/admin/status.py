@@ -18,6 +18,7 @@ from typing import Any, Final, TypeAlias
 from mynode.base.address import Address
 from mynode.base.process.exit_codes import EXIT_DONE, EXIT_UNREACHABLE
 from mynode.base.security.access import Access, parse_target
+from mynode.base.security.certificates import HTTP
 lazy from mynode.cluster.admin.leader import statuses_by_token
 
 Report: TypeAlias = dict[str, Any]
@@ -68,8 +69,7 @@ def _ask(address: Address, access: Access) -> Report:
     if access.certificates is None:
         connection = HTTPConnection(address.host, address.port, timeout=TIMEOUT_S)
     else:
-        context = access.certificates.for_clients()
-        context.set_alpn_protocols(["http/1.1"])
+        context = access.certificates.for_clients(HTTP)
         connection = HTTPSConnection(address.host, address.port, timeout=TIMEOUT_S, context=context)
     try:
         connection.request("GET", "/status", headers=access.credentials)
