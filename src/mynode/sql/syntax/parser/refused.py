@@ -24,7 +24,7 @@ REFUSED: Final = {
     "CREATE ACCESS": ("access methods are", "Use the built-in kinds of index."),
     "CREATE LANGUAGE": ("other languages are", "Write routines in SQL or PL/pgSQL."),
     "CREATE TRANSFORM": ("transforms are", "Write routines in SQL or PL/pgSQL."),
-    "CREATE CONVERSION": ("conversions are", "Use convert, or convert the text in the program."),
+    "CREATE CONVERSION": ("conversions are", "Use convert_from, or convert the text in the program."),
     "INHERITS": (
         "table inheritance is",
         "Use PARTITION BY, or give each table all its columns.",
