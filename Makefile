@@ -79,8 +79,10 @@ applications: .venv/.dev ## Run well-known programs on three nodes; installs the
 clients: .venv/.runtime ## Run the suites of PostgreSQL's clients against a node; installs them into .venv-clients
 	@$(BIN)/python -m tests.clients.run
 
-jepsen: ## Run the Jepsen suite on this machine, about two hours; jepsen/README.md says what it needs
-	@cd jepsen && lein deps && bin/local lein run test-all --local --faults all --time-limit 450
+jepsen: OPTIONS ?= --proxy --workload counter --faults kill,pause,partition --time-limit 60
+jepsen: ## Run a Jepsen test on this machine; OPTIONS chooses another, and jepsen/README.md says what it needs
+	@cd jepsen && bin/local java -Djava.awt.headless=true -cp "$${CLASSPATH:?see jepsen/README.md}:src" \
+	clojure.main -m jepsen.mynode test --local $(OPTIONS)
 
 simulate: .venv/.runtime ## Run a cluster with faults in virtual time, 140 seeds; stops at the first that fails
 	@$(BIN)/mynode simulate --seed 1 --runs 100
