@@ -14,6 +14,8 @@ from mynode.cli.subcommands import app
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "commands.md"
 HEADING = "## Commands\n"
+SHARED = ("`HOST:PORT`", "`--cluster-token-file`")
+"""The introduction explains these rows."""
 LOGIN = ("ca", "cert", "key", "user", "password")
 
 
@@ -49,10 +51,11 @@ def section(name: str, command: Any) -> str:
     usage = [name, *(argument(each) if each.required else f"[{argument(each)}]" for each in arguments)]
     logs_in = set(LOGIN) <= {each.name for each in command.params}
     own = [each for each in command.params if not (logs_in and each.name in LOGIN)]
-    lines = [f"### {name}", "", f"    {' '.join(usage)}", ""]
-    lines += [command.help + (" Takes the [options for logging in](#logging-in)." if logs_in else ""), ""]
-    lines += ["| | meaning | default |", "|---|---|---|", *(row(each, hints.get(each.name)) for each in own)]
-    return "\n".join([*lines, ""])
+    rows = [row(each, hints.get(each.name)) for each in own]
+    notes = ["[Logs in](#logging-in)."] * logs_in + ["Takes the token."] * any(SHARED[1] in each for each in rows)
+    rows = [each for each in rows if each.split(" | ")[0].removeprefix("| ") not in SHARED]
+    lines = [f"### {name}", "", *[f"    {' '.join(usage)}", ""] * bool(arguments), " ".join([command.help, *notes])]
+    return "\n".join([*lines, *["", "| | meaning | default |", "|---|---|---|"] * bool(rows), *rows, ""])
 
 
 def test_the_page_has_every_command_with_its_options(rewrite: bool) -> None:

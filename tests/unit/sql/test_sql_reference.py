@@ -16,7 +16,7 @@ from tests.support.sql_sessions import LocalSession, SessionDatabase
 
 DOCS = Path(__file__).parents[3] / "docs"
 INDEX = (DOCS / "sql.md").read_text()
-PAGES = [DOCS / "differences.md", *sorted(DOCS.glob("sql/*.md"))]
+PAGES = [DOCS / "differences.md", DOCS / "transactions.md", *sorted(DOCS.glob("sql/*.md"))]
 
 
 def answer(session: LocalSession, sql: str) -> list[str]:
