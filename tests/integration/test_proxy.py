@@ -138,6 +138,15 @@ async def test_what_a_transaction_has_read_before_its_first_lock_may_change(nurs
         assert await a("COMMIT") == []
 
 
+async def test_a_replay_gives_the_same_salt(nursery, autojump_clock):
+    async with proxied(nursery, "CREATE EXTENSION pgcrypto", "CREATE TABLE salts (salt text)") as it:
+        a = await it.at("followers")
+        told = await a("BEGIN", "INSERT INTO salts VALUES (gen_salt('bf', 4)) RETURNING salt")
+        await it.harm("hang up", a.place)
+        assert await a("COMMIT", "SELECT salt FROM salts WHERE starts_with(crypt('a', salt), salt)") == told
+        assert it.proxy.counters.replayed == 1
+
+
 async def test_a_replay_repeats_no_effect_and_no_notice(nursery, autojump_clock):
     async with proxied(nursery, *TABLE, "CREATE SEQUENCE s") as it:
         a, b = await it.at("followers"), await it.at("leader")

@@ -3,14 +3,17 @@
 from __future__ import annotations
 
 import re
+from base64 import b64encode
 from collections.abc import Callable
 from functools import partial
+from string import ascii_lowercase, ascii_uppercase, digits
 from typing import Final
 
 import bcrypt
 
 from mynode.base.pausing import wait_for
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError
+from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.sleeping import InThread
 from mynode.values.types import INTEGER, TEXT
@@ -20,6 +23,11 @@ _COSTS: Final = range(4, 17)
 """Each step doubles the time. The last takes seconds, and a thread cannot be cancelled."""
 _PASSWORD_BYTES: Final = 72
 """The algorithm ignores the rest."""
+_SALT_BYTES: Final = 16
+_TO_BCRYPT: Final = bytes.maketrans(
+    f"{ascii_uppercase}{ascii_lowercase}{digits}+/".encode(), f"./{ascii_uppercase}{ascii_lowercase}{digits}".encode()
+)
+"""Its base 64 has the same digits in another order."""
 _ONLY_BCRYPT: Final = "Use gen_salt('bf')."
 
 
@@ -28,13 +36,14 @@ def _check_cost(cost: int) -> None:
         raise InvalidParameterValueError(f"the cost of bcrypt must be between {_COSTS[0]} and {_COSTS[-1]}")
 
 
-def _gen_salt(_: object, algorithm: str, cost: int = 6) -> str:
+def _gen_salt(context: ExecutionContext, algorithm: str, cost: int = 6) -> str:
     if algorithm.lower() in ("des", "xdes", "md5"):
         raise FeatureNotSupportedError(f"salts for {algorithm.lower()} are not supported", hint=_ONLY_BCRYPT)
     if algorithm.lower() != "bf":
         raise InvalidParameterValueError("gen_salt: Unknown salt algorithm", hint=_ONLY_BCRYPT)
     _check_cost(cost)
-    return bcrypt.gensalt(cost, b"2a").decode()
+    salt = b64encode(context.random.randbytes(_SALT_BYTES)).rstrip(b"=").translate(_TO_BCRYPT)
+    return f"$2a${cost:02}${salt.decode()}"
 
 
 def _crypt(_: object, password: str, salt: str) -> str:
