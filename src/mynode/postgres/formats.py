@@ -53,6 +53,7 @@ from mynode.values.types import (
     REAL,
     RECORD,
     REGISTERED,
+    SAME_AS_TEXT,
     TEXT,
     TEXT_ARRAY,
     TEXTS,
@@ -65,6 +66,7 @@ from mynode.values.types import (
     UUID,
     VARBIT,
     VARCHAR,
+    VECTORS,
     VOID,
     Category,
     ObjectId,
@@ -82,7 +84,7 @@ lazy from mynode.values.extended import api as extended_types
 
 UNKNOWN_OID: Final = UNKNOWN.oid
 _LOOSE: Final = {
-    **dict.fromkeys((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in TEXTS))),
+    **dict.fromkeys((RECORD.oid, RECORD.array_oid, *(type_.oid for type_ in SAME_AS_TEXT))),
     **{type_.oid: name for name, type_ in LOOSE_TEXTS.items()},
 }
 
@@ -337,10 +339,13 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     """What reads a value of this type that is not NULL, in the format 0 (text) or 1 (binary). It raises an `SqlError`.
 
     The text of a parameter with an unknown type stays text, because the statement determines its type.
+
+    Parameters travel to the leader's batcher, and from a proxy to its node. So `values.packing` must keep all of the
+    value. Any other text also stays text, and the statement reads it by the declared type.
     """
     if format_:
         return _binary(type_.base).decode
-    if type_.base in _AS_THEY_ARE or range_within(type_):
+    if type_.base in _AS_THEY_ARE or (type_.element or type_).base in _LOST_IN_PACKING or range_within(type_):
         return _decode_text
     parse = text_parser(type_.base)
     if (most := SURE_CHARS.get(type_.base)) is not None:
@@ -348,8 +353,10 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     return lambda data: parse(_decode_text(data))
 
 
-_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *EXTENDED_TYPES)
+_AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *VECTORS)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
+_LOST_IN_PACKING: Final = (BPCHAR, *EXTENDED_TYPES)
+"""These stay text even in arrays."""
 
 
 @lru_cache(64)
