@@ -15,6 +15,7 @@ from mynode.base.frozen import Frozen, replace
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import ALL_JOURNALS_BYTES, JOURNAL_BYTES
 from mynode.client.statement_kind import StatementKind, chains, kind_of
+from mynode.relation.records import StoredRows
 from mynode.session.api import Move, Replay, Row, StatementReply, StatementRequest, Trail, TransactionStatus
 from mynode.session.relay import NamesUpdate
 from mynode.values.packing import pack
@@ -52,7 +53,10 @@ class Digest:
         """Add the reply's columns, and all its rows or the first ones."""
         if reply.columns:
             self._hash.update(pack([(each.name, each.type_name) for each in reply.columns]))
-        if rows := reply.rows[:most_rows]:
+        if type(reply.rows) is StoredRows:  # A relay's records have the bytes that `pack` would make.
+            self._hash.update(b"".join(records := reply.rows.records[:most_rows]))
+            self.rows += len(records)
+        elif rows := reply.rows[:most_rows]:
             header_bytes = 1 if len(rows) < 16 else 3 if len(rows) < 2**16 else 5
             self._hash.update(memoryview(pack(rows))[header_bytes:])
             self.rows += len(rows)

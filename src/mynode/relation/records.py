@@ -66,6 +66,7 @@ _MOST_PADDING_BYTES: Final = 32_768
 _SHORT_BYTES: Final = 64
 _NULL: Final = msgspec.Raw(pack(None))
 _decode_slots: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
+_decode_all_slots: Final = msgspec.msgpack.Decoder(list[list[msgspec.Raw]]).decode
 _SKIPPED: Final = Ext | None
 _PLAIN_ARRAY: Final = tuple[str | int | None, ...] | None
 """Without a type, msgspec would make a list."""
@@ -115,6 +116,16 @@ class StoredRows(Sequence[Row]):
     def __iter__(self) -> Iterator[Row]:
         rows: list[Row] = self[:]
         return iter(rows)
+
+    def packed(self) -> Sequence[bytes] | None:
+        """For each row, a record with its values and nothing else. None if a record is older than one of its columns."""
+        slots, records = self.slots, self.records
+        head = msgpack.Packer().pack_array_header(len(slots))
+        if list(slots) == list(range(len(slots))) and all(map(bytes.startswith, records, repeat(head))):
+            return records
+        pick = itemgetter(*slots) if len(slots) > 1 else itemgetter(slice(slots[0], slots[0] + 1))
+        parts = _decode_all_slots(_joined(records))
+        return list(map(msgspec.msgpack.encode, map(pick, parts))) if min(map(len, parts)) > max(slots) else None
 
 
 def _shortened(record: bytes, most_bytes: int) -> tuple[bytes, list[int]]:

@@ -5,6 +5,7 @@ The classes here are the layout of those messages that hold SQL values or types.
 | part       | bytes                                                                                                  |
 |------------|--------------------------------------------------------------------------------------------------------|
 | rows       | a msgpack array of arrays of values (`values.packing`)                                                 |
+| records    | for a proxy, instead of many rows: one such array for each row, which it need not decode               |
 | columns    | from a node: [[name, type name, type or nil], …] and their origins; to a node: [[name, type name, oid]] |
 
 A proxy writes values in PostgreSQL's formats, for which it needs more than MyNode's own clients get. So its relay has
@@ -17,6 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from dataclasses import fields
 from functools import lru_cache
+from itertools import chain
 from operator import attrgetter
 from typing import Annotated, Any, Final, TypeAlias, assert_never
 
@@ -30,6 +32,7 @@ from mynode.base.ids import Natural
 from mynode.base.limits import MAX_PARAMETERS, MAX_SESSION_STATE_BYTES, MIB, PLAN_CACHE_ENTRIES
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
+from mynode.relation.records import StoredRows, decode_record, decode_records
 from mynode.rpc.session_codec import MAX_NUMBER, MAX_REQUEST_BYTES, VALUE_TYPES, check_parameters
 from mynode.rpc.unpacking import unpack_items
 from mynode.session.api import (
@@ -69,7 +72,7 @@ from mynode.session.signals import Signal
 from mynode.sql.plan.result import TableColumns
 from mynode.values.arrays import Vector, ZeroBased
 from mynode.values.documents import Json, Jsonb
-from mynode.values.packing import JSON_CODE, JSONB_CODE, pack, pack_value, unpack_stored, unpack_value
+from mynode.values.packing import JSON_CODE, JSONB_CODE, pack, pack_rows, pack_value, unpack_stored, unpack_value
 from mynode.values.padding import Padded, padded_to
 from mynode.values.records import Record
 from mynode.values.text import Real, parse_text
@@ -89,6 +92,9 @@ _CODES: Final = {kind: (code, parts) for code, (kind, parts, _) in enumerate(_EX
 _TYPE_FIELDS: Final = [each.name for each in fields(SqlType) if each.init]
 _PLAIN: Final = frozenset((type(None), bool, int, float, str))
 _PARAMETER_TYPES: Final = VALUE_TYPES | {Json, Jsonb}
+_STORED: Final = _PARAMETER_TYPES - {tuple}
+"""A record keeps all of such a value."""
+_MANY_ROWS: Final = 64
 _Plain: TypeAlias = Annotated[int, Meta(ge=-MAX_NUMBER - 1, le=MAX_NUMBER)] | str | float | bool | None
 _Types: TypeAlias = Annotated[tuple[str | None, ...], Meta(max_length=MAX_PARAMETERS)]
 _Columns: TypeAlias = tuple[ColumnInfo, ...]
@@ -144,7 +150,7 @@ class _Reply(Frozen, tag=0):
     sequence: int
     version: int
     columns: bytes | None
-    rows: bytes
+    rows: bytes | list[bytes]
     completion: Completion | None
     error: ErrorInfo | None
     transaction: TransactionStatus | None
@@ -337,7 +343,7 @@ def _reply(sent: _Reply) -> StatementReply:
         sent.sequence,
         sent.version,
         None if sent.columns is None else _columns(sent.columns),
-        _unpack(sent.rows) if sent.rows else (),
+        _stored_rows(sent.rows) if isinstance(sent.rows, list) else _unpack(sent.rows) if sent.rows else (),
         sent.completion,
         sent.error,
         sent.transaction,
@@ -348,6 +354,10 @@ def _reply(sent: _Reply) -> StatementReply:
         sent.is_of_write,
         sent.trail,
     )
+
+
+def _stored_rows(records: list[bytes]) -> StoredRows:
+    return StoredRows(records, range(len(decode_record(records[0]))), decode_records)
 
 
 def _other_reply(sent: Any) -> RelayReply:
@@ -371,8 +381,16 @@ class NodeCodec:
 
     def __init__(self, *, is_for_proxy: bool, refuse: Callable[[StatementRequest, MyNodeError], None]) -> None:
         self._is_for_proxy, self._refuse = is_for_proxy, refuse
-        self._columns = _ByIdentity(_pack_columns if is_for_proxy else _pack_names)
+        self._columns = _ByIdentity(self._pack_for_proxy if is_for_proxy else _pack_names)
+        self._sent: dict[bytes, _Columns] = {}
+        """The columns of recent results, by the bytes with which they come back. A session compares by identity."""
         self._packer = self._new_packer()
+
+    def _pack_for_proxy(self, columns: _Columns) -> bytes:
+        if len(self._sent) >= PLAN_CACHE_ENTRIES:
+            self._sent.clear()
+        self._sent[_pack_known(columns)] = columns
+        return _pack_columns(columns)
 
     def _new_packer(self) -> msgpack.Packer:
         return msgpack.Packer(default=_exactly if self._is_for_proxy else pack_value, strict_types=self._is_for_proxy)
@@ -400,7 +418,9 @@ class NodeCodec:
                     sent.portal,
                     sent.parameter_types,
                     sent.runs_ahead,
-                    _known(sent.known_columns) if sent.known_columns else (),
+                    self._sent.get(known := sent.known_columns) or (_known(known) if known else ()),
+                    False,
+                    self._is_for_proxy,
                 )
                 try:
                     requests.append(request if sent.unusual is None else _with_unusual(request, sent.unusual))
@@ -422,7 +442,8 @@ class NodeCodec:
         return items
 
     def _reply(self, reply: StatementReply) -> _Reply:
-        rows = self._packer.pack(list(map(list, reply.rows))) if reply.rows else b""
+        records = _records(reply.rows) if len(reply.rows) >= _MANY_ROWS and self._is_for_proxy else None
+        rows = records or (self._packer.pack(list(map(list, reply.rows))) if reply.rows else b"")
         if len(rows) > MIB:  # Its buffer never shrinks.
             self._packer = self._new_packer()
         completion = reply.completion
@@ -443,6 +464,14 @@ class NodeCodec:
             reply.is_of_write,
             reply.trail,
         )
+
+
+def _records(rows: Sequence[Row]) -> list[bytes] | None:
+    """None if only `_exactly` can pack the rows."""
+    if type(rows) is StoredRows and (records := rows.packed()) is not None:
+        return list(records)
+    is_stored = rows[0] and _STORED.issuperset(map(type, chain.from_iterable(rows)))
+    return pack_rows(list(zip(*rows, strict=True))) if is_stored else None
 
 
 def _without_hint(notice: Notice) -> Notice:

@@ -34,6 +34,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
 from dataclasses import astuple
+from itertools import chain
 from operator import attrgetter
 from typing import Annotated, Any, Final, Literal, TypeAlias, assert_never
 
@@ -224,19 +225,18 @@ def _statement(sent: _Execute, parameters: Row, more: tuple[Row, ...] = ()) -> S
 
 def check_parameters(rows: tuple[Any, ...], types: frozenset[type] = VALUE_TYPES) -> tuple[Row, ...]:
     """Check rows of parameters, of which there must be at least one. Raises `ProtocolViolationError`."""
-    if not rows or not all(type(row) is tuple for row in rows):
+    if set(map(type, rows)) != {tuple}:
         raise ProtocolViolationError("a repeated statement has no rows of parameters")
-    for row in rows:
-        if len(row) > MAX_PARAMETERS:
-            raise ProtocolViolationError(f"{len(row)} parameters exceed the limit of {MAX_PARAMETERS}")
-        for value in row:
-            kind = type(value)
-            if kind is int and not _INT64_MIN <= value <= MAX_NUMBER:
-                raise ProtocolViolationError("an integer parameter has more than 64 bits")
-            if kind is tuple:
-                _check_array(value, 1, types)
-            elif kind not in types:
-                raise ProtocolViolationError("a parameter is not a SQL value")
+    if (longest := max(map(len, rows))) > MAX_PARAMETERS:
+        raise ProtocolViolationError(f"{longest} parameters exceed the limit of {MAX_PARAMETERS}")
+    kinds = set(map(type, chain.from_iterable(rows)))
+    if not kinds <= types:
+        raise ProtocolViolationError("a parameter is not a SQL value")
+    for value in chain.from_iterable(rows) if int in kinds or tuple in kinds else ():
+        if type(value) is int and not _INT64_MIN <= value <= MAX_NUMBER:
+            raise ProtocolViolationError("an integer parameter has more than 64 bits")
+        if type(value) is tuple:
+            _check_array(value, 1, types)
     return rows
 
 

@@ -126,7 +126,7 @@ class StatementRequest(Frozen):
             succeeds.
         known_columns: the columns that the client remembers from an earlier description; see `check_columns`.
         at_start: whether this SET comes from the client's start-up. RESET then returns to its value.
-        takes_records: whether the rows of a reply may be `StoredRows`. This is never sent over the network.
+        takes_records: whether the rows of a reply may be `StoredRows`. A node assumes that for a proxy.
         is_bulk: whether `more` stands for statements of their own. They are writes in a transaction, and return no
             rows; see `repeated.in_bulk`.
         draws: if given, the statement is a replay, and these are the `Trail.draws` of the original.
