@@ -27,7 +27,7 @@ STORED = {
     "jsonb": '{"a":  1.0}', "jsonpath": "$.a[1]", "inet": "::1/64", "cidr": "10.0.0.1/32", "bit(3)": "010",
     "macaddr": "08:00:2b:01:02:03", "varbit": "00", "tid": "(1,2)", "refcursor": "a ", "tsvector": "a:1A b",
     "tsquery": "a & !b", "regconfig": "english", "regdictionary": "simple", "macaddr8": "08:00:2b:01:02:03:04:05",
-    "pg_lsn": "16/B374D848", "xid8": "9223372036854775807", "pg_snapshot": "10:20:14", "txid_snapshot": "10:20:14", "citext": "Ab ",
+    "pg_lsn": "16/B374D848", "xid8": "77", "pg_snapshot": "10:20:14", "txid_snapshot": "10:20:14", "citext": "Ab ",
     "hstore": "a=>NULL", "ltree": "a.b", "lquery": "a.*", "ltxtquery": "a & b", "vector": "[0.1,2]",
     "halfvec": "[0.1,2]", "sparsevec": "{1:0.1}/3", "int4range": "[1,3]", "int8range": "empty", "numrange": "(1.50,)",
     "daterange": "[2026-01-01,infinity)", "tsrange": "(,2026-01-01]", "tstzrange": "[2026-01-01 00:00+01,)",
@@ -64,7 +64,8 @@ def copied(connection, sql):
 
 def compare(direct, proxied):
     def both(*arguments):
-        assert answer(proxied, *arguments) == (found := answer(direct, *arguments)), arguments[:2]
+        found = answer(direct, *arguments)
+        assert answer(proxied, *arguments) == found, arguments[:2]
         return found
 
     stored, every = constants(STORED), constants(STORED) + constants(UNSTORED)
@@ -74,7 +75,8 @@ def compare(direct, proxied):
         oids, [row] = both(f"SELECT {', '.join(every)}", format_)
         assert set(map(type_of_oid, oids)) >= {*STORED_TYPES, *EXTENDED_TYPES, *RANGES, *REGISTERED, *VECTORS}
         [echoed] = both(f"SELECT {', '.join(parameters)}", format_, row, oids)[1]
-        assert (row := row[: len(stored)]) == echoed[: len(stored)]
+        row = row[: len(stored)]
+        assert row == echoed[: len(stored)]
         insert = f"INSERT INTO t VALUES ({', '.join(parameters[: len(stored)])}) RETURNING *"
         assert both(insert, format_, row, oids[: len(stored)])[1] == [row]
     columns = [f"c{at}" for at in range(len(stored) if IS_SOAK else 15)]

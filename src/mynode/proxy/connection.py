@@ -19,6 +19,7 @@ from mynode.client.lasting import LastingSession
 from mynode.client.nodes import Node, NodeSet
 from mynode.postgres.names import Names
 from mynode.postgres.statements import Statement
+from mynode.relation.records import StoredRows, decode_records
 from mynode.session.api import (
     CancelRequest,
     ClientState,
@@ -117,14 +118,26 @@ class ProxyConnection:
             self.session.submit(request, self._names_now())
 
     async def replies(self) -> list[StatementReply]:
-        """See `ClientConnection`. It returns one at a time, so that a part counts as taken only when it is needed."""
+        """See `ClientConnection`. It returns one at a time, so that a part counts as taken only when it is needed.
+
+        Waiting parts with records become one, because few of them take nearly as long to encode as many.
+        """
         while not (self._replies or self.session.is_closed):
             await self._reader.park()
         if not self._replies:
             return []
+        reply = self._next_reply()
+        while self._replies and not reply.is_final and type(rows := reply.rows) is StoredRows:
+            if type(more := self._replies[0].rows) is not StoredRows:
+                break
+            rows = StoredRows([*rows.records, *more.records], rows.slots, decode_records)
+            reply = replace(self._next_reply(), columns=reply.columns, rows=rows)
+        return [reply]
+
+    def _next_reply(self) -> StatementReply:
         if not (reply := self._replies.popleft()).is_final:
             self.session.took_part()
-        return [reply]
+        return reply
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
         """See `ClientConnection`."""

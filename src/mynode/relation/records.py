@@ -118,7 +118,7 @@ class StoredRows(Sequence[Row]):
         return iter(rows)
 
     def packed(self) -> Sequence[bytes] | None:
-        """For each row, a record with its values and nothing else. None if a record is older than one of its columns."""
+        """For each row, a record with only its values. None if a record is older than one of its columns."""
         slots, records = self.slots, self.records
         head = msgpack.Packer().pack_array_header(len(slots))
         if list(slots) == list(range(len(slots))) and all(map(bytes.startswith, records, repeat(head))):
