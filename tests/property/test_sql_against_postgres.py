@@ -6,7 +6,7 @@ import shutil
 
 import pytest
 
-from mynode.sql.execution.vectors import scan
+from mynode.sql.execution.vectors import fields
 from mynode.sql.physical import vector_forms
 from mynode.sql.plan import queries
 from mynode.values.types import Row
@@ -41,7 +41,7 @@ def test_queries_on_large_tables_answer_as_in_postgresql(monkeypatch: pytest.Mon
     for module, name in (
         (vector_forms, "LARGE_ROWS"),
         (queries, "UNKNOWN_ROWS"),
-        (scan, "_DECODED_ROWS"),
+        (fields, "_DECODED_ROWS"),
     ):
         monkeypatch.setattr(module, name, getattr(module, name) // divisor)
     with own_postgres() as connection:

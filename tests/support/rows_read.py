@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 from unittest.mock import patch
+from weakref import WeakKeyDictionary
 
 from mynode.mvcc.keyspace import is_of_table
 from mynode.mvcc.stretches import COLUMN_CACHE
@@ -48,6 +49,6 @@ def rows_read() -> Iterator[RowsRead]:
     methods = {"get": counted_get, "leaves": counted_leaves, "leaves_at": counted_leaves_at}
     with (
         patch.multiple(Tree, few_items=counted_few_items, **methods),
-        patch.multiple(COLUMN_CACHE, find=lambda _: {}, limit_bytes=0),
+        patch.multiple(COLUMN_CACHE, _shelves=WeakKeyDictionary(), limit_bytes=0),
     ):
         yield read

@@ -10,6 +10,7 @@ from typing import Final
 
 from mynode.base.invariant import invariant
 from mynode.base.limits import ROWS_PER_BATCH
+from mynode.mvcc.lineage import Lineage
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
@@ -60,7 +61,7 @@ class SqlDatabase:
     def copy(self, **options) -> SqlDatabase:
         """The same data, with these options and without the plans. Both share the cached rows of their leaves."""
         other = SqlDatabase(**options)
-        other.view = ReadView(self.view.version, self.view.tree)
+        other.view = ReadView(self.view.version, self.view.tree, lineage=self.view.lineage)
         return other
 
     def execute(self, sql: str, parameters: Row = ()) -> Result:
@@ -104,5 +105,8 @@ class SqlDatabase:
             editor = self.view.tree.edit()
             for key, value in transaction.writes.in_order():
                 editor.put(key, version, value)
-            self.view = ReadView(version, editor.commit())
+            is_fork = self.view.lineage.newest() is not self.view.tree  # Twins share a view until they write.
+            tree, lineage = editor.commit(), Lineage() if is_fork else self.view.lineage
+            lineage.newest = lambda: tree
+            self.view = ReadView(version, tree, lineage=lineage)
         return True

@@ -7,6 +7,7 @@ from collections.abc import Generator, Sequence
 from dataclasses import replace
 from operator import itemgetter
 from typing import Final, assert_never
+from weakref import ref
 
 import msgpack
 
@@ -80,6 +81,7 @@ class Machine:
     """
 
     __slots__ = (
+        "__weakref__",
         "_engine",
         "_gaps",
         "_has_logical_slots",
@@ -112,7 +114,8 @@ class Machine:
         self._journal = Journal(engine.tree)
         self._has_logical_slots = self._journal.head.oldest_logical > 0
         self._written_bytes = self._time_ms = 0
-        self._gaps = Gaps()
+        self._gaps, weak = Gaps(), ref(self)
+        self._past.lineage.newest = lambda: None if (machine := weak()) is None else machine.view().tree
         self.applied_index: LogIndex = engine.applied_index
         self.applying: LogIndex = self.applied_index
         """The entry that is being applied, or was applied last. If `apply` raises, this is the entry that failed."""
@@ -164,7 +167,8 @@ class Machine:
     def view(self) -> ReadView:
         """The newest state."""
         tree = overlaid(self._engine.tree, self._overlays)
-        return ReadView(self.applied_index, tree, gaps=self._gaps, has_logical_slots=self._has_logical_slots)
+        lineage, has_slots = self._past.lineage, self._has_logical_slots
+        return ReadView(self.applied_index, tree, gaps=self._gaps, lineage=lineage, has_logical_slots=has_slots)
 
     def status(self) -> MachineStatus:
         """Sizes for operators."""

@@ -36,7 +36,7 @@ class Gaps:
     Invariant: the end of each range is beyond its start, in the direction of the scan.
     """
 
-    __slots__ = ("__weakref__", "_found", "_sparse")
+    __slots__ = ("_found", "_sparse")
 
     def __init__(self) -> None:
         self._found: OrderedDict[tuple[bytes, bool], tuple[bytes, Version]] = OrderedDict()
@@ -67,7 +67,7 @@ class Gaps:
 
     def scan_catalog(self, tree: Tree, low: bytes, high: bytes) -> Iterator[tuple[list[bytes], list[Record]]]:
         """Like `Tree.scan_leaves` for a range of the catalog, but it may leave out tombstones."""
-        for start, end, (twig,) in tree.twigs(low, high, 1):
+        for start, end, twig in tree.twigs(low, high):
             if start == low or end == high or not isinstance(twig, Inner):
                 yield from tree.scan_leaves(start, end)
                 continue

@@ -257,6 +257,13 @@ class OverlaidTree(Tree):
             overlay.version > version and overlay.has_keys(self._plain, low, high) for overlay in self.overlays
         )
 
+    def keys_since(self, low: bytes, high: bytes, version: Version) -> Iterator[list[bytes]]:
+        """See `Tree.keys_since`. A key can come more than once."""
+        yield from self._plain.keys_since(low, high, version)
+        for overlay in self.overlays:
+            if overlay.version > version:
+                yield from (keys for keys, _ in overlay.chunks(self._plain, low, high, reverse=False))
+
     def estimated_count(self, low: bytes, high: bytes) -> float:
         """Like `TreeReader.estimated_count`, but a key that is both in the tree and in an overlay counts twice."""
         more = sum(overlay.estimated_count(self._plain, low, high) for overlay in self.overlays)

@@ -13,6 +13,7 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.chunks import WriteChunk
 from mynode.mvcc.garbage import Collection, collect
 from mynode.mvcc.history import HORIZON_KEY, Samples, encode_number, history_key, horizon
+from mynode.mvcc.lineage import Lineage
 from mynode.mvcc.retention import Retention, put_retention, retention_of
 from mynode.mvcc.trickle import HISTORY_RECORDS, Trickle
 from mynode.mvcc.writeset import Write
@@ -29,16 +30,20 @@ class Past:
         retention_entries: the retention until a command changes it.
         history_records: see `trickle.HISTORY_RECORDS`; None for that number.
 
+    Attributes:
+        lineage: is told where records are removed.
+
     Invariants (`check_invariants`): the content is what `Past(tree)` would read from the newest tree. `_trickle` is set
     until `retention.since` is.
     """
 
-    __slots__ = ("_default", "_history_records", "_samples", "_tombstones", "_trickle", "retention")
+    __slots__ = ("_default", "_history_records", "_samples", "_tombstones", "_trickle", "lineage", "retention")
 
     def __init__(self, tree: Tree, retention_entries: int, history_records: int | None = None) -> None:
         self._default = Retention(retention_entries)
         self._history_records = HISTORY_RECORDS if history_records is None else history_records
         self.retention = retention_of(tree, self._default)
+        self.lineage = Lineage()
         self._samples = Samples(tree)
         self._trickle = None if self.retention.since else Trickle(tree, self._history_limit())
         self._tombstones = _count_tombstones(tree) if self._trickle is None else 0
@@ -101,7 +106,8 @@ class Past:
         """Call this after each entry. May pause."""
         sample = (yield from self._samples.add(editor, index, time_ms)) if self._samples.is_due(time_ms) else None
         if self._trickle is not None:
-            yield from self._trickle.collect(editor, index, self.retention.watermark(index), sample)
+            self.lineage.floor = watermark = self.retention.watermark(index)
+            yield from self._trickle.collect(editor, index, watermark, sample)
 
     def retain(self, editor: TreeEditor, index: LogIndex, entries: int, age_s: int) -> None:
         """Change how much is kept."""
@@ -113,6 +119,7 @@ class Past:
     def collect(self, editor: TreeEditor, index: LogIndex, collection: Collection) -> None:
         """Move the watermark, and remove the garbage that is named."""
         self._set_retention(editor, index, self.retention.raised(index, min(collection.watermark, index - 1)))
+        self.lineage.note_erased((*collection.ranges, *collection.tombstones), self.retention.floor)
         self._tombstones -= collect(editor, collection, self.retention.floor)
 
     def _set_retention(self, editor: TreeEditor, index: LogIndex, retention: Retention) -> None:

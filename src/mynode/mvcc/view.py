@@ -13,6 +13,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Part
 from mynode.mvcc.gaps import WORTH_NOTING, Gaps
 from mynode.mvcc.keyspace import ROWS, is_of_table
+from mynode.mvcc.lineage import Lineage
 from mynode.storage.tree import FAN_OUT, Tree
 
 _value_of: Final[Any] = itemgetter(1)
@@ -26,7 +27,8 @@ class ReadView:
     """The raft index of the last entry applied to it."""
     tree: Tree
     gaps: Gaps = field(default_factory=Gaps, repr=False, compare=False, kw_only=True)
-    """Shared by the views of one machine."""
+    lineage: Lineage = field(default_factory=Lineage, repr=False, compare=False, kw_only=True)
+    """These two are shared by the views of one machine."""
     has_logical_slots: bool = field(default=False, repr=False, compare=False, kw_only=True)
 
     def get(self, key: bytes) -> bytes | None:

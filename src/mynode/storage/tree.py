@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
+from itertools import compress
 from random import Random
 from typing import Final, TypeAlias, final
 
@@ -152,10 +153,14 @@ class TreeReader:
         Reads inner nodes, and a single leaf. `peek` reads the others. `with_tombstones` yields an inner node that is
         known to have none below it in place of its leaves.
         """
+        return self._leaf_slots(self.root, self._depth(low), low, high, with_tombstones)
+
+    def _depth(self, key: bytes) -> int:
+        """How many inner nodes are above each leaf. Reads the leaf of the key."""
         node, depth = self.root, 0
         while isinstance(node, Inner):
-            node, depth = self._child(node, bisect_right(node.separators, low)), depth + 1
-        return self._leaf_slots(self.root, depth, low, high, with_tombstones)
+            node, depth = self._child(node, bisect_right(node.separators, key)), depth + 1
+        return depth
 
     def _leaf_slots(
         self, node: Node, depth: int, low: bytes, high: bytes | None, with_tombstones: bool
@@ -378,28 +383,48 @@ class Tree(TreeReader):
                 leaf, near = (node, node.keys) if type(node) is Leaf and node.packed is None else (None, [])
             yield leaf
 
-    def twigs(self, low: bytes, high: bytes, count: int) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
-        """The range in parts, each with the parents of its leaves, at most `count`; or with a root that has none."""
-        node, depth = self.root, 0
-        while isinstance(node, Inner):
-            node, depth = self._child(node, bisect_right(node.separators, low)), depth + 1
-        return self._twigs(self.root, depth, low, high, count)
+    def twigs(self, low: bytes, high: bytes) -> Iterator[tuple[bytes, bytes, Node]]:
+        """The range in parts, each with the parent of its leaves, or with a root that has none."""
+        depth = self._depth(low)
+        while low < high:
+            node, end = self.root, high
+            for _ in range(depth - 1):
+                assert isinstance(node, Inner)
+                slot = bisect_right(node.separators, low)
+                node, end = self._child(node, slot), min([end, *node.separators[slot : slot + 1]])
+            yield low, end, node
+            low = end
 
-    def _twigs(
-        self, node: Node, depth: int, low: bytes, high: bytes, count: int
-    ) -> Iterator[tuple[bytes, bytes, tuple[Node, ...]]]:
-        if depth <= 1 or isinstance(node, Leaf):
-            yield low, high, (node,)
-            return
-        slot, end = bisect_right(node.separators, low), bisect_left(node.separators, high) + 1
-        while slot < end:
-            stop = min(slot - slot % count + count, end) if depth == 2 else slot + 1
-            limit = node.separators[stop - 1] if stop < end else high
-            if depth == 2:
-                yield low, limit, tuple([self._child(node, each) for each in range(slot, stop)])
-            else:
-                yield from self._twigs(self._child(node, slot), depth - 1, low, limit, count)
-            slot, low = stop, limit
+    def twigs_around(self, key: bytes, low: bytes, high: bytes, count: int) -> tuple[bytes, bytes]:
+        """The part of a range that is below the same group of `count` neighbouring twigs as the key."""
+        node = self.root
+        for level in range(self._depth(key), 1, -1):
+            assert isinstance(node, Inner)
+            separators, step = node.separators, count if level == 2 else 1
+            first = (slot := bisect_right(separators, key)) - slot % step
+            low = max(low, separators[first - 1]) if first else low
+            node, high = self._child(node, slot), min([high, *separators[first + step - 1 : first + step]])
+        return low, high
+
+    def keys_since(self, low: bytes, high: bytes, version: Version) -> Iterator[list[bytes]]:
+        """The keys of the range whose records or tombstones are newer than `version`, in parts and in any order."""
+        for child in self.leaves_since(low, high, version):
+            leaf = self.peek(child)
+            records = zip(leaf.keys, leaf.records, strict=True)
+            yield [key for key, record in records if record[0] > version and low <= key < high]
+
+    def leaves_since(self, low: bytes, high: bytes, version: Version) -> list[Node | Ref]:
+        """The leaves that may hold keys of the range and have a record that is newer than `version`, unread."""
+        level: list[Node | Ref] = [self.root]
+        for _ in range(self._depth(low)):
+            parents, level = level, []
+            for child in parents:
+                node = self._nodes[child] if isinstance(child, int) else child
+                assert isinstance(node, Inner)
+                slots = slice(bisect_right(node.separators, low), bisect_left(node.separators, high) + 1)
+                if max(marks := node.newest[slots], default=0) > version:
+                    level += compress(node.children[slots], map(version.__lt__, marks))
+        return level
 
     def count_in(self, low: bytes, high: bytes | None) -> int:
         """The number of records, tombstones included, with low <= key < high. Reads all their leaves."""

@@ -56,7 +56,7 @@ class Guard(Frozen):
         tree, since = view.tree, self.version
         if not tree.newest_exceeds(predicate.low, predicate.high, since):
             return
-        for low, high, _ in tree.twigs(predicate.low, predicate.high, 1):
+        for low, high, _ in tree.twigs(predicate.low, predicate.high):
             pause_if_due()
             for key, (version, value) in with_pauses(
                 tree.scan(low, high) if tree.newest_exceeds(low, high, since) else ()

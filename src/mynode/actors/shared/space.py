@@ -429,7 +429,7 @@ class DiskSpace:
     def drop_cache(self) -> None:
         """See `PageEngine.drop_cache`. Only this object knows the engine after a snapshot has replaced it."""
         self.engine.drop_cache()
-        COLUMN_CACHE.clear()  # Lasting columns outlive the nodes of the tree.
+        COLUMN_CACHE.clear()
 
     # --- for the checkpointer -----------------------------------------------------------------------------------------
 

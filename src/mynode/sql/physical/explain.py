@@ -198,7 +198,7 @@ class Explanation(Frozen):
             case physical.VectorFilter():
                 return self._computed(node, node.condition, None)
             case physical.VectorProject():
-                return self._computed(node, None, node.values)
+                return self._computed(node, None, list(node.values.values()))
             case physical.VectorOffset():
                 return replace(self._over(node, "Limit", _counts((None, node.offset))), on_vectors=True)
             case physical.VectorAggregate():
@@ -219,7 +219,8 @@ class Explanation(Frozen):
         if not self.options.verbose:
             return shown
         names = [column.name for column in node.table_columns]
-        details = [f"Decoded: {', '.join(names[at] for at in sorted(node.decoded)) or 'nothing'}"]
+        members = [each.column.name for each in node.members] if isinstance(node, physical.VectorScan) else []
+        details = [f"Decoded: {', '.join([names[at] for at in sorted(node.decoded)] + members) or 'nothing'}"]
         if isinstance(node, physical.VectorScan):
             details += _said("Prefilter", node.prefilter.condition if node.prefilter else None)
         else:

@@ -6,9 +6,9 @@ Each function gets the columns that are *wanted* of its node. The node that it r
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence, Set
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.invariant import unreachable
 from mynode.sql import plan
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
@@ -17,7 +17,8 @@ from mynode.sql.physical import nodes as physical
 from mynode.sql.physical import vector_forms
 from mynode.sql.physical.demands import ALL_ROWS
 from mynode.sql.physical.lookups import Lookup, lookup_of
-from mynode.sql.physical.nodes import RowNode, VectorNode
+from mynode.sql.physical.members import Members
+from mynode.sql.physical.nodes import RowNode, ScannedMember, VectorNode
 from mynode.sql.physical.scans import lowered_scan
 from mynode.sql.physical.sizes import BULKY_BYTES, object_bytes
 from mynode.sql.physical.vector_forms import fetches_many, has_small_state, has_vector_form, sorts_groups
@@ -31,7 +32,7 @@ from mynode.sql.plan.expressions import (
     columns_of,
     conjunction,
 )
-from mynode.sql.plan.parts import expressions, outer_columns, table_scans
+from mynode.sql.plan.parts import outer_columns, table_scans
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import is_comparable
 
@@ -65,10 +66,10 @@ def by_identity[T](lower: Callable[[plan.QueryNode], T]) -> Callable[[plan.Query
 
 class _Part:
     def __init__(self, lower_rows: LowerRows) -> None:
-        self._rows = lower_rows
+        self._rows, self._members = lower_rows, Members()
 
     def input(self, node: plan.QueryNode, needed: Set[PlanColumn]) -> VectorNode:
-        wanted = needed & set(node.columns)
+        wanted = needed & set(self._members.beside(node.columns))
         if has_vector_form(node):
             return self._lowered(node, wanted)
         if not (isinstance(node, plan.PathScan) and fetches_many(node)):
@@ -77,31 +78,44 @@ class _Part:
         return physical.VectorIndexScan(node, physical.ToVectors(node, index, wanted), index, table)
 
     def _lowered(self, node: plan.QueryNode, wanted: Set[PlanColumn]) -> VectorNode:
+        members = self._members
         match node:
             case plan.PathScan(partitions=None):
-                return _scan(node, wanted)
+                return _scan(node, wanted, members=members.among(wanted, node.columns))
             case plan.PathScan(partitions=partitions) if partitions is not None:
                 plan_of = by_identity(lambda own: self.input(own, wanted))
                 return physical.VectorAppend(node, node.table, partitions, plan_of)
             case plan.Barrier():
                 return physical.VectorBarrier(node, self.input(node.input, wanted), node.first, node.guards)
-            case plan.Filter(plan.PathScan(partitions=None) as scan) if has_vector_form(scan):
-                return physical.VectorFilter(node, _filtered_scan(node, scan, wanted), node.condition)
             case plan.Filter(below, condition):
-                return physical.VectorFilter(node, self.input(below, wanted | columns_of([condition])), condition)
+                needed = wanted | columns_of([condition := members.lifted(condition, below)])
+                if isinstance(below, plan.PathScan) and below.partitions is None and has_vector_form(below):
+                    scan = _filtered_scan(node, below, needed, condition, members.among(needed, below.columns))
+                    return physical.VectorFilter(node, scan, condition)
+                return physical.VectorFilter(node, self.input(below, needed), condition)
             case plan.Project():
-                return physical.VectorProject(node, self.input(node.input, columns_of(node.values)), node.values)
+                values = {
+                    column: members.lifted(value, node.input)
+                    for column, value in zip(node.columns, node.values, strict=True)
+                    if column in wanted or value != ColumnValue(column)
+                } | {each.column: ColumnValue(each.column) for each in members.among(wanted, node.columns)}
+                return physical.VectorProject(node, self.input(node.input, columns_of(values.values())), values)
             case plan.Limit():
                 return physical.VectorOffset(node, self.input(node.input, wanted), node.offset)
             case plan.Distinct():
                 grouping = physical.Grouping(tuple(map(ColumnValue, node.columns)), (), node.columns)
                 return physical.VectorAggregate(node, self.input(node.input, set(node.columns)), grouping)
             case plan.Aggregation():
-                grouping = physical.Grouping(node.keys, node.aggregates, node.columns)
-                source = self.input(node.input, columns_of(expressions(node)))
-                return physical.VectorAggregate(node, source, sorted_grouping(node) if sorts_groups(node) else grouping)
-            case plan.HashJoin(kind, left, right, condition, keys):
-                matching = physical.Matching(kind, keys, condition, left.columns, right.columns, wanted)
+                keys = tuple(members.lifted(each, node.input) for each in node.keys)
+                calls = tuple(members.lifted_call(each, node.input) for each in node.aggregates)
+                grouping = sorted_grouping(node) if sorts_groups(node) else physical.Grouping((), (), node.columns)
+                source = self.input(node.input, columns_of((*keys, *calls)))
+                return physical.VectorAggregate(node, source, replace(grouping, keys=keys, aggregates=calls))
+            case plan.HashJoin(kind, left, right, condition):
+                pairs = tuple((members.lifted(own, left), members.lifted(other, right)) for own, other in node.keys)
+                condition = None if condition is None else members.lifted(condition, left, right)
+                columns = members.beside(left.columns), members.beside(right.columns)
+                matching = physical.Matching(kind, pairs, condition, *columns, wanted)
                 sides = self.input(left, _needed(matching)), self.input(right, _needed(matching))
                 return physical.VectorHashJoin(node, *sides, matching, left_goes_first(node))
             case plan.LookupJoin():
@@ -133,25 +147,28 @@ def _scan(
     wanted: Set[PlanColumn],
     prefilter: physical.VectorPrefilter | None = None,
     *,
-    is_recorded: bool = True,
+    members: tuple[ScannedMember, ...] = (),
 ) -> physical.VectorScan:
     decoded = frozenset(ordinal for ordinal, column in enumerate(node.table_columns) if column in wanted)
     return physical.VectorScan(
-        node, node.table, node.table_columns, node.path, node.access, decoded, prefilter, is_recorded
+        node, node.table, node.table_columns, node.path, node.access, decoded, prefilter, members=members
     )
 
 
 def _filtered_scan(
-    node: plan.Filter, scan: plan.PathScan, wanted: Set[PlanColumn], *, is_recorded: bool = True
+    node: plan.Filter,
+    scan: plan.PathScan,
+    needed: Set[PlanColumn],
+    condition: Expression,
+    members: tuple[ScannedMember, ...] = (),
 ) -> physical.VectorScan:
     """The scan below a filter. It gets a prefilter if few rows pass, and decoding the other columns would be costly."""
-    tested = columns_of([node.condition])
-    needed = wanted | tested
+    tested = columns_of([condition])
     key = {scan.table_columns[at] for at in scan.table.primary_key.columns} if scan.table.primary_key else set()
-    is_bulky = object_bytes(scan, needed - tested - key) > max(BULKY_BYTES, object_bytes(scan, key))
+    others = (needed - tested - key) | {each.document for each in members if each.column not in tested}
+    is_bulky = object_bytes(scan, others) > max(BULKY_BYTES, object_bytes(scan, key))
     pays = (is_bulky or len(needed) > 2 * len(tested)) and estimated_rows(node) < _FEW * estimated_rows(scan)
-    prefilter = physical.VectorPrefilter(node.condition, is_bulky) if pays else None
-    return _scan(scan, needed, prefilter, is_recorded=is_recorded)
+    return _scan(scan, needed, physical.VectorPrefilter(condition, is_bulky) if pays else None, members=members)
 
 
 def _scan_instead(
@@ -160,10 +177,10 @@ def _scan_instead(
     table = replace(lookups, path=None, access=plan.FullScan(), settled=())
     rows: VectorNode
     if (condition := conjunction(tuple(conditions))) is None:
-        rows = scan = _scan(table, wanted, is_recorded=False)
+        rows = scan = replace(_scan(table, wanted), is_recorded=False)
     else:
         filtered = plan.Filter(table, condition)
-        scan = _filtered_scan(filtered, table, wanted, is_recorded=False)
+        scan = replace(_filtered_scan(filtered, table, wanted | columns_of([condition]), condition), is_recorded=False)
         rows = physical.VectorFilter(filtered, scan, condition)
     most_entries = vector_forms.scan_us(lookups.table_rows) / vector_forms.FOUND_ROW_US
     return physical.ScanInstead(rows, scan, lookups.table_rows, lookups.fetches, most_entries)

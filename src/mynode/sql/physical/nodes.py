@@ -565,12 +565,21 @@ class VectorPrefilter(Frozen):
     is_bulky: bool
 
 
+class ScannedMember(Frozen):
+    """A `column` with the values of `call`, which reads a member of the table's column `document` and cannot fail."""
+
+    column: PlanColumn
+    call: Expression
+    document: PlanColumn
+
+
 class VectorScan(TableAccess):
-    """Reads the columns at the `decoded` ordinals. Unless it `is_recorded`, nothing enters the read set."""
+    """Reads the columns at the `decoded` ordinals, and `members`. Unless it `is_recorded`, it has no read set."""
 
     decoded: frozenset[int]
     prefilter: VectorPrefilter | None = None
     is_recorded: bool = True
+    members: tuple[ScannedMember, ...] = ()
 
 
 class VectorIndexScan(Node):
@@ -597,10 +606,10 @@ class VectorFilter(Node):
 
 
 class VectorProject(Node):
-    """Computes one value for each column."""
+    """Computes a value for each of these columns."""
 
     input: VectorNode
-    values: tuple[Expression, ...]
+    values: Mapping[PlanColumn, Expression]
 
 
 class VectorRename(Node):

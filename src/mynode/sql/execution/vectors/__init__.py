@@ -19,7 +19,8 @@ the same too, unless an operator says otherwise.
 |---|---|
 | `choice`, `kinds`, `sizes` | which parts of a plan run here, and when; only these are loaded without numpy |
 | `columns`, `conversion` | vectors and batches; from rows and back |
-| `decoding`, `scan` | from records to vectors |
+| `decoding`, `fields`, `scan` | from records to vectors |
+| `revisions` | kept columns, which follow the writes |
 | `expressions` | values and conditions |
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
 | `documents` | members of JSON documents |

@@ -91,7 +91,7 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
             return lambda context: filter(None, (batch.where(test(batch, context)) for batch in source(context)))
         case physical.VectorProject():
             source = _built(node.input, builder)
-            values = Computed.of({column.id: value for column, value in zip(node.columns, node.values, strict=True)})
+            values = Computed.of({column.id: value for column, value in node.values.items()})
             return lambda context: values.beside(_later(source, context), (), context)
         case physical.VectorRename():
             source = _built(node.input, builder)

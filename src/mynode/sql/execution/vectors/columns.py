@@ -15,7 +15,7 @@ code computes with them, in tens of nanoseconds for each row.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
 from datetime import date
@@ -29,6 +29,7 @@ from numpy.typing import NDArray
 from mynode.base.pausing import pause_if_due
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.physical.kinds import Kind, kind_of
+from mynode.values.compare import exact
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
 from mynode.values.embeddings.classes import DenseEmbedding
 from mynode.values.embeddings.distances import DenseRows, matrix_of
@@ -201,6 +202,14 @@ class Objects:
                 trimmed = Objects((np.cumsum(are_used) - 1).take(trimmed.codes), trimmed.values[are_used])
         narrow = next(type_ for limit, type_ in _NARROW if len(trimmed.values) <= limit)
         return Objects(trimmed.codes.astype(narrow), trimmed.values)
+
+    def without_repeats(self) -> Objects:
+        """The same vector, with each of its `values` only once."""
+        ordinals: dict[Hashable, int] = {}
+        firsts = Objects(np.arange(len(self.values)), self.values).mapped(
+            lambda values: [ordinals.setdefault(exact(each), len(ordinals)) for each in values], np.intp
+        )
+        return Objects(firsts.take(self.codes), self.values.take(np.unique(firsts, return_index=True)[1]))
 
     def mapped(self, convert: Callable[[list[Any]], Iterable[Any]], type_: type) -> Array:
         """For each row, an item that `convert` computes once for each of the `values`."""

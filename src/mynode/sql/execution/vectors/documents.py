@@ -14,39 +14,15 @@ from typing import Any, Final
 import numpy as np
 from msgspec import Raw, defstruct, json
 
-from mynode.base.frozen import Frozen
 from mynode.sql.execution.vectors.columns import Objects, portions
 from mynode.sql.functions.json_reading import as_text
-from mynode.sql.plan.expressions import Call, Expression, columns_of
 from mynode.values import short_json
 from mynode.values.documents import Json, Jsonb
-from mynode.values.types import JSON, JSONB, TEXT, TEXT_ARRAY, SqlType
+from mynode.values.types import JSONB, TEXT, SqlType
 
-_FUNCTIONS: Final = (
-    *("->", "->>", "#>", "#>>", "subscript"),
-    *(f"{type_}_extract_path{suffix}" for type_ in ("json", "jsonb") for suffix in ("", "_text")),
-)
 _KEY: Final = re.compile(r'[^"\\\x00-\x1f]{1,100}')
 """The keys that can be the name of a field."""
 _MOST_KEYS: Final = 8
-
-
-class Member(Frozen):
-    """The part of a document at a path. Each step is a key or an array of keys, and uses no column."""
-
-    document: Expression
-    steps: tuple[Expression, ...]
-
-
-def member_in(expression: Expression) -> Member | None:
-    """What the expression reads, if it is such a chain of operators."""
-    if not isinstance(expression, Call) or expression.function.name not in _FUNCTIONS or expression.function.routine:
-        return None
-    (document, *steps), (type_, *types) = expression.arguments, expression.function.parameters
-    if type_ not in (JSON, JSONB) or not {TEXT, TEXT_ARRAY}.issuperset(types) or columns_of(steps):
-        return None
-    inner = member_in(document) or Member(document, ())
-    return Member(inner.document, (*inner.steps, *steps))
 
 
 def parts(documents: Objects, steps: Sequence[Any], result: SqlType) -> Objects | None:

@@ -50,6 +50,7 @@ from mynode.sql.execution.vectors.columns import (
 from mynode.sql.execution.vectors.kernels import COMPARISONS, Kernel, kernel_of, shortened
 from mynode.sql.execution.vectors.keys import same_values
 from mynode.sql.physical.kinds import Kind, kind_of
+from mynode.sql.physical.members import Member, member_in
 from mynode.sql.plan.expressions import (
     And,
     Call,
@@ -102,7 +103,7 @@ def may_be_long(expression: Expression) -> bool:
     """Whether its values can need much more memory than the columns from which they are computed."""
     if isinstance(expression, ColumnValue) or kind_of(expression.type) is not None or not columns_in(expression):
         return False
-    if (member := documents.member_in(expression)) is not None:
+    if (member := member_in(expression)) is not None:
         return may_be_long(member.document)
     return not isinstance(expression, Call) or times.time_argument(expression) is None
 
@@ -213,7 +214,7 @@ def _is_for_python(expression: Expression) -> bool:
     if len(columns) > 1 or any(kind_of(column.type) is not None for column in columns):
         return False
     parts = walk(expression) if columns else ()
-    return not any(documents.member_in(each) or embeddings.varying_argument(each) is not None for each in parts)
+    return not any(member_in(each) or embeddings.varying_argument(each) is not None for each in parts)
 
 
 # --- values -----------------------------------------------------------------------------------------------------------
@@ -228,7 +229,7 @@ def _value(expression: Expression) -> Evaluate:
             return lambda batch, context: repeated(operand(batch, context), len(batch))
         case _ if _is_for_python(expression):
             pass
-        case Call() if (member := documents.member_in(expression)) is not None:
+        case Call() if (member := member_in(expression)) is not None:
             return _of_documents(expression, member)
         case Call() if (ordinal := embeddings.varying_argument(expression)) is not None:
             return _of_embeddings(expression, ordinal)
@@ -330,7 +331,7 @@ def _plus_interval(call: Call) -> Evaluate:
     return run
 
 
-def _of_documents(call: Call, member: documents.Member) -> Evaluate:
+def _of_documents(call: Call, member: Member) -> Evaluate:
     operand, by_python = _value(member.document), _by_python(call)
     steps = cache(lambda: Compiler().values(member.steps))
 

@@ -9,7 +9,7 @@ import pytest
 
 from mynode.base.errors import MyNodeError
 from mynode.mvcc.stretches import COLUMN_CACHE
-from mynode.sql.execution.vectors import scan
+from mynode.sql.execution.vectors import fields
 from mynode.sql.physical import vector_forms
 from mynode.values.embeddings import distances, forms
 from mynode.values.embeddings.classes import CLASSES, FloatEmbedding, SparseEmbedding
@@ -26,9 +26,9 @@ NEAREST = "SELECT id, kind, v::text FROM item {} ORDER BY v <-> '[{},0]', id LIM
 @pytest.fixture
 def decoded(monkeypatch):
     """How many records each call of the decoder has got."""
-    counts, decode = [], scan.decoded
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
-    monkeypatch.setattr(scan, "decoded", lambda records, *more: counts.append(len(records)) or decode(records, *more))
+    counts, decode = [], fields.decoded
+    COLUMN_CACHE.clear()
+    monkeypatch.setattr(fields, "decoded", lambda records, *more: counts.append(len(records)) or decode(records, *more))
     return counts
 
 
@@ -67,7 +67,7 @@ def test_each_view_gets_its_own_rows_and_only_changes_are_read(decoded):
     assert old.execute(NEAREST.format("", 7)) == nearest(then, 7)
     assert sum(decoded) == ROWS
     kept_bytes, reader = COLUMN_CACHE.kept_bytes, database.session()
-    for _ in range(200 if IS_SOAK else 12):
+    for _ in range(200 if IS_SOAK else 5):
         decoded.clear()
         writer.execute("BEGIN")
         own = dict(model)

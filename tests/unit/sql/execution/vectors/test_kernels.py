@@ -133,7 +133,7 @@ def check(seed, count):
 
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_expressions(seed, monkeypatch):
-    for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS"):
+    for name in ("scan._RUN", "fields._DECODED_ROWS", "scan.BATCH_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 20)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
     check(seed, 40 if IS_SOAK else 8)

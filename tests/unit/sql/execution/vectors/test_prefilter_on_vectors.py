@@ -4,7 +4,7 @@ import pytest
 
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
-from mynode.sql.execution.vectors import scan
+from mynode.sql.execution.vectors import fields
 from tests.support.sql_database import SqlDatabase
 from tests.support.vectors import answer, twin
 
@@ -33,10 +33,10 @@ def loaded():
 @pytest.fixture
 def decodings(monkeypatch):
     """Has the number of records in each call of the decoder for vectors."""
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    COLUMN_CACHE.clear()
     monkeypatch.setattr("mynode.mvcc.stretches.TWIGS", 1)
-    calls, decoded = [], scan.decoded
-    monkeypatch.setattr(scan, "decoded", lambda records, *more: calls.append(len(records)) or decoded(records, *more))
+    calls, decoded = [], fields.decoded
+    monkeypatch.setattr(fields, "decoded", lambda records, *more: calls.append(len(records)) or decoded(records, *more))
     return calls
 
 

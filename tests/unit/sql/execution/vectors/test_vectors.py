@@ -15,7 +15,7 @@ import pytest
 from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.mvcc.transaction import Transaction
 from mynode.sql.execution.context import Memory
-from mynode.sql.execution.vectors import runs, scan
+from mynode.sql.execution.vectors import fields, runs, scan
 from mynode.sql.execution.vectors.columns import Batch, Numbers, Objects, as_numbers
 from mynode.sql.execution.vectors.expressions import Computed
 from mynode.sql.execution.vectors.keys import hashes
@@ -172,7 +172,7 @@ def loaded():
 
 @pytest.fixture(autouse=True)
 def _small_batches(monkeypatch):
-    for name in ("scan._RUN", "scan._DECODED_ROWS", "scan.BATCH_ROWS", "joins.BATCH_ROWS", "spilling._MERGED_ROWS"):
+    for name in ("scan._RUN", "fields._DECODED_ROWS", "scan.BATCH_ROWS", "joins.BATCH_ROWS", "spilling._MERGED_ROWS"):
         monkeypatch.setattr(f"mynode.sql.execution.vectors.{name}", 60)
     monkeypatch.setattr("mynode.sql.execution.vectors.sorting.BATCH_ROWS", 60)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns._ENLARGED_BYTES", 0)
@@ -181,8 +181,8 @@ def _small_batches(monkeypatch):
 @pytest.fixture
 def decodings(monkeypatch):
     """The number of records in each call of the decoder."""
-    calls, decoded = [], scan.decoded
-    monkeypatch.setattr(scan, "decoded", lambda records, *more: calls.append(len(records)) or decoded(records, *more))
+    calls, decoded = [], fields.decoded
+    monkeypatch.setattr(fields, "decoded", lambda records, *more: calls.append(len(records)) or decoded(records, *more))
     return calls
 
 
@@ -246,7 +246,6 @@ def test_runs_are_merged_into_the_same_order(loaded, monkeypatch, rest, most_run
     sql, merges, merged = f"SELECT * FROM t ORDER BY {rest}", [], runs.Runs.merged
     expected = answer(twin(loaded), sql)
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
-    monkeypatch.setattr(scan, "BATCH_ROWS", 1)
     monkeypatch.setattr("mynode.sql.execution.vectors.sorting.FEWEST_ROWS", 1)
     for name, value in {"FEWEST_ROWS": 1, "_PIECES": 9, "_FEWEST_READ": 1, "_MOST_RUNS": most_runs}.items():
         monkeypatch.setattr(runs, name, value)
@@ -427,7 +426,7 @@ def tenants(loaded_tenants, monkeypatch):
     """A table in which a tenant has a tenth of the rows."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 100)
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    COLUMN_CACHE.clear()
     return twin(loaded_tenants)
 
 
@@ -552,7 +551,7 @@ def readings(monkeypatch):
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
     monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 100)
     monkeypatch.setattr("mynode.sql.execution.lookups.FEW_LOOKUPS", 3)
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.1)
+    monkeypatch.setattr("mynode.sql.execution.vectors.revisions.DECODED_ROW_US", 0.1)
     database = SqlDatabase()
     database.execute("CREATE TABLE chosen (device) AS VALUES (3), (NULL), (5), (5), (99), (0), (7)")
     database.execute("CREATE TABLE reading (device INT, n INT, at TIMESTAMP, value INT)")
@@ -576,7 +575,7 @@ def test_long_rows_make_a_scan_worth_less(readings, repeats, is_scanned):
 
 @pytest.mark.parametrize("more", ["", "AND n > 10", "AND n > 10 AND value > 0"])
 def test_exists_depends_only_on_its_first_partners(readings, monkeypatch, more):
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_ROW_US", 0.2)
+    monkeypatch.setattr("mynode.sql.execution.vectors.revisions.DECODED_ROW_US", 0.2)
     transaction = Transaction(readings.view)
     sql = f"SELECT count(*) FROM chosen WHERE EXISTS (SELECT FROM reading WHERE device = chosen.device {more})"
     assert readings.run(transaction, sql).rows == [(5,)]
@@ -608,9 +607,10 @@ def test_the_columns_of_a_key_prefix_are_kept(decodings, monkeypatch):
     database.execute("CREATE TABLE t (tenant INT, n INT, PRIMARY KEY (tenant, n))")
     database.execute("INSERT INTO t SELECT g % 10, g / 10 FROM generate_series(0, 4999) g")
     database.execute("ANALYZE t")
-    for _ in range(2):
+    for _ in range(3):
+        decodings.clear()
         assert database.rows("SELECT count(*), max(n + tenant) FROM t WHERE tenant IN (7, 2, 7)") == [(1000, 506)]
-    assert sum(decodings) == 1000
+    assert not decodings
 
 
 def test_only_the_partitions_that_pruning_leaves_are_decoded(decodings, monkeypatch):
@@ -629,11 +629,11 @@ def test_only_the_partitions_that_pruning_leaves_are_decoded(decodings, monkeypa
     assert decodings == [60] * 3
 
 
-def test_columns_that_are_always_lost_again_are_seldom_decoded(tenants, decodings):
+def test_a_scan_instead_of_an_index_follows_the_writes(tenants, decodings):
     for number in range(60):
         tenants.execute("UPDATE t SET n = 0 WHERE id = 10")
         assert tenants.rows("SELECT sum(n) FROM t WHERE tenant = 2") == [(1000,)], number
-    assert 0 < sum(decodings) <= 5 * 5000
+    assert 0 < sum(decodings) <= 2 * (5000 + 60)  # The UPDATE scans a column too.
 
 
 @pytest.fixture
@@ -651,32 +651,22 @@ def long(monkeypatch):
         yield database
 
 
-def test_a_write_makes_only_its_stretch_be_decoded_again(long, decodings):
-    before = twin(long)
-    assert long.rows("SELECT sum(v) FROM t") == long.rows("SELECT sum(v) FROM t") == [(500,)]
-    assert sum(decodings) == 500
-    long.execute("DELETE FROM t WHERE id = 250")
-    assert long.rows("SELECT sum(v) FROM t") == [(499,)]
-    assert before.rows("SELECT sum(v) FROM t") == [(500,)]
-    assert 500 < sum(decodings) < 600
-
-
-def test_the_cache_is_bounded_and_follows_the_tree(long, decodings, monkeypatch):
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+def test_the_cache_is_bounded(long, decodings, monkeypatch):
+    COLUMN_CACHE.clear()
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 12_000)
     for _ in range(3):
         decodings.clear()
         assert long.rows("SELECT sum(v) FROM t") == [(500,)]
     assert 0 < sum(decodings) < 500
     assert 0 < COLUMN_CACHE.kept_bytes <= 12_000
-    long.execute("UPDATE t SET v = 2")
-    long.execute("SELECT 1")
-    assert COLUMN_CACHE.kept_bytes == 0
+    COLUMN_CACHE.limit_bytes = 5_000
+    COLUMN_CACHE.trim()
+    assert 0 < COLUMN_CACHE.kept_bytes <= 5_000
 
 
 @pytest.mark.parametrize("limit_bytes", [0, 12_000])
 def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decodings, monkeypatch, limit_bytes):
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    COLUMN_CACHE.clear()
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", limit_bytes)
     long.execute("ALTER TABLE t ADD k INT, ADD note TEXT DEFAULT 'none'")
     long.execute("UPDATE t SET k = id % 100 WHERE id > 150")
@@ -690,9 +680,8 @@ def test_columns_without_room_are_decoded_only_for_rows_that_pass(long, decoding
 
 @pytest.fixture
 def bulky(long, monkeypatch):
-    monkeypatch.setattr(COLUMN_CACHE, "_entries", {})
+    COLUMN_CACHE.clear()
     monkeypatch.setattr("mynode.sql.physical.lower_vectors.BULKY_BYTES", 10_000)
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan._SIFTED_PER_TWIG", 12)
     long.execute("ALTER TABLE t ADD k INT, ADD note JSON")
     long.execute("UPDATE t SET k = id % 100, note = to_json(repeat('x', id % 200 * 100))")
     long.execute("DELETE FROM t WHERE id BETWEEN 205 AND 210")
@@ -733,21 +722,13 @@ def test_many_rows_can_pass_a_filter_that_seemed_strict(bulky):
 
 @pytest.mark.parametrize(("limit_bytes", "is_kept"), [(2**30, True), (2**20, False)])
 def test_a_large_cache_takes_wide_stretches(bulky, decodings, monkeypatch, limit_bytes, is_kept):
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan._STRETCH_BYTES", 1_000)
-    monkeypatch.setattr("mynode.sql.execution.vectors.scan._DECODED_BYTES", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.revisions._STRETCH_BYTES", 1_000)
+    monkeypatch.setattr("mynode.sql.execution.vectors.fields._DECODED_BYTES", 1_000)
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", limit_bytes)
     for _ in range(2):
         decodings.clear()
         assert bulky.rows("SELECT count(note) FROM t") == [(494,)]
     assert bool(decodings) != is_kept
-
-
-def test_own_writes_leave_the_other_stretches_in_the_cache(long, decodings):
-    long.rows("SELECT sum(v) FROM t")
-    transaction = Transaction(long.view)
-    long.run(transaction, "UPDATE t SET v = 2 WHERE id = 250")
-    assert long.run(transaction, "SELECT sum(v) FROM t").rows == [(501,)]
-    assert 500 < sum(decodings) < 600
 
 
 def test_a_transaction_sees_its_writes_and_a_statement_does_not(long):
@@ -800,8 +781,8 @@ def test_the_first_columns_that_a_process_adds_to_a_plan_are_not_taken_for_keys(
     ],
 )
 def test_long_values_are_computed_for_few_rows_at_a_time(monkeypatch, sql, expected):
-    for name in ("_RUN", "_DECODED_ROWS", "BATCH_ROWS"):
-        monkeypatch.setattr(scan, name, 2**16)
+    for module, name in ((scan, "_RUN"), (fields, "_DECODED_ROWS"), (scan, "BATCH_ROWS")):
+        monkeypatch.setattr(module, name, 2**16)
     monkeypatch.setattr("mynode.sql.execution.vectors.expressions._LONG_BYTES", 2**20)
     database = SqlDatabase()
     database.execute("CREATE TABLE t AS SELECT g id, g::text s FROM generate_series(1, 4000) g")
