@@ -5,7 +5,11 @@
 DIR is `src/test/regress/sql` of PostgreSQL 18's source. Each file runs in a database of its own, after
 `test_setup.sql`. Two answers are the same if they have the same rows in any order, or the same SQLSTATE.
 
-PostgreSQL runs only once: its answers are kept in DIR/answers. MyNode runs in this process, without a network.
+PostgreSQL's answers are kept in DIR/answers. MyNode runs in this process, without a network.
+
+A statement that fails only in MyNode leaves the two databases different, and so changes later answers. Therefore
+PostgreSQL runs each file a second time, in which every statement that failed in MyNode fails, too. What differs in that
+run differs *for the same data*. Both counts are printed.
 
 Left out are EXPLAIN, whose plans are MyNode's own, and what only psql can run: its commands, statements with its
 variables, and COPY. So the tables that `test_setup.sql` fills from files stay empty.
@@ -52,6 +56,7 @@ SUBJECTS = {
 FILES = [name for names in SUBJECTS.values() for name in names.split()]
 SETTINGS = ("SET timezone = 'America/Los_Angeles'", "SET default_transaction_isolation = 'read committed'")
 STATEMENT_CPU_S = 5
+FOLLOWS = "only follows a statement that failed in MyNode"
 
 _PIECE = re.compile(
     r"""(?P<comment>--[^\n]*) | (?P<nested>/\*) | (?P<command>\\[^\n]*)
@@ -60,6 +65,12 @@ _PIECE = re.compile(
     re.VERBOSE | re.DOTALL,
 )
 _LEFT_OUT = re.compile(r"\s*(explain|copy)\b", re.IGNORECASE)
+_NEEDS_OWN_MESSAGE = re.compile(
+    r"(begin|start|commit|end|rollback|abort|savepoint|release|call|do|vacuum|discard)\b|[\w\s]*\bconcurrently\b",
+    re.IGNORECASE,
+)
+"""These behave differently beside another statement. They keep their effect, which can only add differences."""
+_NO_COLUMN = "failed_in_mynode"
 _COPY_DATA = re.compile(r"[^\n]*\n.*?^\\\.$", re.DOTALL | re.MULTILINE)
 
 
@@ -119,19 +130,26 @@ def _statements(directory, name):
 # --- PostgreSQL ------------------------------------------------------------------------------------------------------
 
 
-def record_answers(directory, names):
-    (directory / "answers").mkdir(exist_ok=True)
-    with own_postgres() as server:
-        if server is None:
-            sys.exit("PostgreSQL's answers are not recorded yet, and `postgres` is not installed")
-        for name in names:
-            server.execute(f"CREATE DATABASE of_{name}")
-            with psycopg.connect(host=server.info.host, user="postgres", dbname=f"of_{name}", autocommit=True) as own:
-                for sql in (*SETTINGS, *_statements(directory, "test_setup")):
-                    ask_postgres(own, sql)
-                answers = [asdict(ask_postgres(own, sql)) for sql in _statements(directory, name)]
-            server.execute(f"DROP DATABASE of_{name} WITH (FORCE)")
-            (directory / "answers" / f"{name}.json").write_text(json.dumps(answers))
+def run_in_postgres(server, directory, name, failed=()):
+    """PostgreSQL's answers. The statements whose numbers are in `failed` have no effect."""
+    server.execute("CREATE DATABASE mynode OWNER mynode")
+    with psycopg.connect(host=server.info.host, user="mynode", dbname="mynode", autocommit=True) as own:
+        for sql in (*SETTINGS, *_statements(directory, "test_setup")):
+            ask_postgres(own, sql)
+        statements = enumerate(_statements(directory, name))
+        answers = [(_without_effect if number in failed else ask_postgres)(own, sql) for number, sql in statements]
+    server.execute("DROP DATABASE mynode WITH (FORCE)")
+    for (role,) in server.execute("SELECT oid::regrole::text FROM pg_roles WHERE rolname ~ '^regress'").fetchall():
+        ask_postgres(server, f"DROP OWNED BY {role}; DROP ROLE {role}")
+    return answers
+
+
+def _without_effect(connection, sql):
+    """Says whether the statement fails, and rolls it back: a second one in the same message always fails."""
+    if _NEEDS_OWN_MESSAGE.match(sql):
+        return ask_postgres(connection, sql)
+    answer = ask_postgres(connection, f"{sql}; SELECT {_NO_COLUMN}")
+    return Answer("", "", []) if answer.sqlstate == "42703" and _NO_COLUMN in answer.message else answer
 
 
 def ask_postgres(connection, sql):
@@ -201,35 +219,42 @@ def _limited_time():
 
 # --- the comparison --------------------------------------------------------------------------------------------------
 
-_CREATES = re.compile(
-    r"create\s+(?:\w+\s+)*?(?:table|view|type|domain|function|procedure|aggregate|sequence|index|schema)\s+"
-    r"(?:if not exists\s+)?(?:\w+\.)?(\w+)",
-    re.IGNORECASE,
-)
 
-
-def differences(name, statements, expected, found):
-    """Yields each difference with its cause: its own error, or the error that kept its table from being created."""
-    missing, last_error = {}, ""
-    for sql, there, here in zip(statements, expected, found, strict=True):
-        created = _CREATES.match(sql)
-        if here.is_like(there):
-            if created and not here.sqlstate:
-                missing.pop(created[1].lower(), None)
-            continue
-        inherited = [missing[word] for word in re.findall(r"\w+", here.message) if word in missing]
-        if here.sqlstate == "25P02":
-            cause = last_error
-        elif inherited and "does not exist" in here.message:
-            cause = inherited[0]
+def differences(name, statements, expected, for_same_data, found):
+    """Yields each difference from either run of PostgreSQL. The second run names the cause."""
+    for sql, there, again, here in zip(statements, expected, for_same_data, found, strict=True):
+        if here.is_like(again):
+            cause = FOLLOWS
         elif here.sqlstate:
             cause = f"{here.sqlstate} {here.message[:100]}"
         else:
-            cause = f"{name}: " + (f"no error {there.sqlstate}" if there.sqlstate else "other rows")
-        last_error = cause if here.sqlstate else last_error
-        if created and not there.sqlstate:
-            missing[created[1].lower()] = cause
-        yield {"file": name, "sql": sql, "cause": cause, "PostgreSQL": asdict(there), "MyNode": asdict(here)}
+            cause = f"{name}: " + (f"no error {again.sqlstate}" if again.sqlstate else "other rows")
+        if not here.is_like(there) or not here.is_like(again):
+            answers = {"PostgreSQL": asdict(there), "for the same data": asdict(again), "MyNode": asdict(here)}
+            yield {"file": name, "sql": sql, "cause": cause, **answers}
+
+
+def summary(different, total, run):
+    """The counts for one run of PostgreSQL."""
+    pairs = [(Answer(**each[run]), Answer(**each["MyNode"])) for each in different]
+    unlike = [there.sqlstate + here.sqlstate for there, here in pairs if not here.is_like(there)]
+    same = total - len(unlike)
+    return f"{same:,} of {total:,} statements ({same / total:.1%}) give the same answer, {unlike.count('')} other rows"
+
+
+def compare(server, directory, name):
+    """The number of the file's statements, and its differences."""
+    statements, kept = _statements(directory, name), directory / "answers" / f"{name}.json"
+    if not kept.exists():
+        kept.parent.mkdir(exist_ok=True)
+        kept.write_text(json.dumps([asdict(each) for each in run_in_postgres(server, directory, name)]))
+    expected = [Answer(**each) for each in json.loads(kept.read_text())]
+    with ProcessPoolExecutor(1, get_context("fork")) as copy:
+        found = copy.submit(_run_file, statements).result()
+    failed = {number for number, here in enumerate(found) if here.sqlstate}
+    is_refused = any(not expected[number].sqlstate for number in failed)
+    for_same_data = run_in_postgres(server, directory, name, failed) if is_refused else expected
+    return len(statements), list(differences(name, statements, expected, for_same_data, found))
 
 
 def main():
@@ -240,22 +265,21 @@ def main():
     parser.add_argument("--causes", type=int, default=40, help="how many of the commonest causes to print")
     arguments = parser.parse_args()
     directory = arguments.directory
-    if unknown := [name for name in arguments.names if not (directory / "answers" / f"{name}.json").exists()]:
-        record_answers(directory, unknown)
     _run_file(_statements(directory, "test_setup"))
     total, different = 0, []
-    for name in arguments.names:
-        statements = _statements(directory, name)
-        expected = [Answer(**each) for each in json.loads((directory / "answers" / f"{name}.json").read_text())]
-        with ProcessPoolExecutor(1, get_context("fork")) as copy:
-            found = list(differences(name, statements, expected, copy.submit(_run_file, statements).result()))
-        total, different = total + len(statements), different + found
-        sys.stdout.write(f"{name:22}{len(statements) - len(found):5} of {len(statements):5}\n")
-        sys.stdout.flush()
+    with own_postgres() as server:
+        if server is None:
+            sys.exit("`postgres` is not installed")
+        server.execute("CREATE ROLE mynode SUPERUSER LOGIN")
+        for name in arguments.names:
+            count, found = compare(server, directory, name)
+            total, different = total + count, different + found
+            sys.stdout.write(f"{name:22}{summary(found, count, 'PostgreSQL')}\n")
+            sys.stdout.flush()
     for cause, count in Counter(each["cause"] for each in different).most_common(arguments.causes):
         sys.stdout.write(f"{count:5}  {cause}\n")
-    same = total - len(different)
-    sys.stdout.write(f"{same:,} of {total:,} statements ({same / total:.1%}) give the same answer\n")
+    sys.stdout.write(f"{summary(different, total, 'PostgreSQL')}\n")
+    sys.stdout.write(f"For the same data: {summary(different, total, 'for the same data')}\n")
     if arguments.differences:
         arguments.differences.write_text(json.dumps(different, indent=1))
 
