@@ -44,7 +44,8 @@ from mynode.base.sql_errors import (
     InvalidTimeZoneOffsetError,
 )
 from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
-from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, since_midnight, with_offset
+from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, shifted, since_midnight, with_offset
+from mynode.values.distant_times import date_of_ordinal
 from mynode.values.documents import Json
 from mynode.values.infinite_times import (
     Infinite,
@@ -213,7 +214,7 @@ def decode_date(data: bytes) -> date:
     except ValueError, OverflowError:
         if sign := sign_of_extreme(days, 32):
             return infinite_date(sign)
-        raise DatetimeOverflowError("date out of range") from None
+        return date_of_ordinal(days + _EPOCH)
 
 
 def encode_timestamp(value: datetime) -> bytes:
@@ -243,7 +244,7 @@ def _time_after(epoch: datetime, data: bytes) -> datetime:
     except OverflowError:
         if sign := sign_of_extreme(microseconds, 64):
             return infinite_timestamp(sign, epoch.tzinfo is not None)
-        raise DatetimeOverflowError("timestamp out of range") from None
+        return shifted(epoch, microseconds * _MICROSECOND)
 
 
 def encode_time(value: time) -> bytes:

@@ -14,7 +14,7 @@ import re
 from contextlib import suppress
 from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
 from types import NoneType
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -28,10 +28,12 @@ from mynode.values.datetimes import (
     EPOCH,
     MONTHS,
     ZonedTime,
+    date_plus_days,
     in_session_zone,
     shifted,
     with_offset,
 )
+from mynode.values.distant_times import combined, date_of, date_of_ordinal
 from mynode.values.infinite_times import (
     infinite_timestamp,
 )
@@ -46,7 +48,6 @@ _ISO: Final = re.compile(
 _YEAR_LAST: Final = re.compile(
     r"(\d\d?)([-/.])(\d\d?)\2(\d{4})(?: ([01]?\d|2[0-3]):(\d\d)(?::([0-5]\d))?( [AP]M)?)?", re.ASCII
 )
-_BEYOND: Final = re.compile(r"10000-01-01([ T][\d:.+-]+)|0001-12-31([ T][\d:.+-]+) BC", re.ASCII)
 _FIELD: Final = re.compile(
     r"""
       (?P<time> \d+:[\d:.]* )
@@ -121,12 +122,14 @@ def parse_date(text: str, now: datetime | None = None) -> date:
             return date.fromisoformat(text)  # This is much faster for the usual form.
         except ValueError:
             pass
-    return _parsed(text, "date", now)[0].date()
+    day: date = _parsed(text, "date", now)[0]
+    return day.date() if isinstance(day, datetime) else day
 
 
 def parse_timestamp(text: str, now: datetime | None = None) -> datetime:
     """The time in a text. A time zone after it is checked, but ignored. For `now` and the errors, see `parse_date`."""
-    return _parsed(text, "timestamp", now)[0]
+    found: datetime = _parsed(text, "timestamp", now)[0]
+    return found
 
 
 def parse_timestamptz(text: str, now: datetime | None = None) -> datetime:
@@ -134,22 +137,15 @@ def parse_timestamptz(text: str, now: datetime | None = None) -> datetime:
 
     For `now` and the errors, see `parse_date`.
     """
-    try:
-        return to_moment(*_parsed(text, "timestamp with time zone", now))
-    except DatetimeOverflowError:
-        found = _BEYOND.fullmatch(text)  # The moment may be in range, although its local day is not.
-        if found is None:
-            raise
-        if found[1] is not None:
-            return shifted(parse_timestamptz(f"9999-12-30{found[1]}"), timedelta(days=2))
-        return shifted(parse_timestamptz(f"0001-01-02{found[2]}"), timedelta(days=-2))
+    return to_moment(*_parsed(text, "timestamp with time zone", now))
 
 
 def parse_time(text: str, now: datetime | None = None) -> time:
     """The time of day in a text. A date and a time zone are checked, but ignored. For `now` and the errors, see
     `parse_date`.
     """
-    return _parsed(text, "time", now)[0].time()
+    found: datetime = _parsed(text, "time", now)[0]
+    return found.time()
 
 
 def parse_timetz(text: str, now: datetime | None = None) -> ZonedTime:
@@ -164,8 +160,8 @@ def parse_timetz(text: str, now: datetime | None = None) -> ZonedTime:
     return with_offset(local.time(), offset_in(zone, local))
 
 
-def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, tzinfo | None]:
-    """The time as it is written, and its time zone, if there is one."""
+def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[Any, tzinfo | None]:
+    """The time as it is written, and its time zone, if there is one. For a date, it may be only the day."""
     shown = text if len(text) <= 60 else f"{text[:59]}…"
     usual = None if type_name in _TIMES_OF_DAY else _ISO.fullmatch(text)
     try:
@@ -190,7 +186,7 @@ def _parsed(text: str, type_name: str, now: datetime | None) -> tuple[datetime, 
             return _time_of_day(words, local_now)
         reader = _Reader(local_now)
         reader.read(words)
-        return reader.found(), reader.zone
+        return reader.day() if type_name == "date" else reader.found(), reader.zone
     except (ValueError, OverflowError) as error:
         hint = 'Perhaps you need a different "datestyle" setting.' if _DEPENDS_ON_ORDER.match(text) else None
         hint = END_OF_DAY_HINT if isinstance(error, _EndOfDayError) else hint
@@ -276,6 +272,7 @@ class _Reader:
         self._has_named_month = False
         self._has_short_year = False
         """Whether the year has one or two digits."""
+        self._is_julian = False
         self._half = self._era = ""
         self._awaits = ""
         """`t` if a time must follow, `j` if a Julian day must follow."""
@@ -376,8 +373,8 @@ class _Reader:
             self._read_run(field)
         elif awaits == "j":
             self._learn(_DATE)
-            found = date.fromordinal(int(whole) - _JULIAN_DAY_OF_ORDINAL_ZERO)
-            self._year, self._month, self._day = found.year, found.month, found.day
+            found = date_of_ordinal(int(whole) - _JULIAN_DAY_OF_ORDINAL_ZERO)
+            self._year, self._month, self._day, self._is_julian = found.year, found.month, found.day, True
             if point:
                 self._learn(_TIME)
                 self._time = timedelta(microseconds=int(float(f"0.{fraction}0") * _MICROSECONDS_PER_DAY))
@@ -473,18 +470,27 @@ class _Reader:
             self._learn(_TIME | _ZONE)
             self._time = found - found.replace(hour=0, minute=0, second=0, microsecond=0)
 
-    def found(self) -> datetime:
-        """The complete date and time. Raises `_WrongForm` if a part of the date is missing, or `ValueError`."""
+    def day(self) -> date:
+        """Raises `_WrongForm` if a part of the date is missing, `ValueError` or `DatetimeOverflowError`."""
         if self._known & _DATE != _DATE:
             raise _WrongForm
-        year, hour = self._year, self._time // timedelta(hours=1)
-        if self._has_short_year:
-            year += 2000 if year < _FIRST_OF_1900S else 1900
-        if self._era == "bc" or (self._half and hour > 12):
+        year = self._year
+        if not self._is_julian:
+            if self._has_short_year and self._era != "bc":
+                year += 2000 if year < _FIRST_OF_1900S else 1900
+            if year < 1:
+                raise ValueError
+            year = 1 - year if self._era == "bc" else year
+        if self._half and self._time >= timedelta(hours=13):
             raise ValueError
-        if self._half and (hour == 12) == (self._half == "am"):
-            self._time += timedelta(hours=12 if self._half == "pm" else -12)
-        return shifted(datetime(year, self._month, self._day), self._time + timedelta(days=self._day_of_year - 1))
+        return date_plus_days(date_of(year, self._month, self._day), self._day_of_year - 1)
+
+    def found(self) -> datetime:
+        """The complete date and time. Raises the errors of `day`."""
+        day, since_midnight = self.day(), self._time
+        if self._half and (since_midnight // timedelta(hours=1) == 12) == (self._half == "am"):
+            since_midnight += timedelta(hours=12 if self._half == "pm" else -12)
+        return shifted(combined(day, time()), since_midnight)
 
 
 def _numeric_zone(field: str) -> tzinfo:

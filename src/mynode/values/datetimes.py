@@ -1,15 +1,15 @@
 """Values of DATE, TIMESTAMP and TIME, and their text form.
 
-Dates and timestamps are Python's: from year 1 to 9999 of the Gregorian calendar, with microseconds. Other years are
-rejected as out of range; for `infinity`, see `infinite_times`. A timestamp with a time zone is stored in UTC, and shown
-in the session's time zone.
+Dates and timestamps are Python's: from year 1 to 9999 of the Gregorian calendar, with microseconds. For other years,
+see `distant_times`, and for `infinity`, `infinite_times`. A timestamp with a time zone is stored in UTC, and shown in
+the session's time zone.
 
 A time of day is from 00:00:00 to 23:59:59.999999, as in Python. So PostgreSQL's 24:00:00 is out of range, too.
 """
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections.abc import Callable, Sequence
 from datetime import MAXYEAR, MINYEAR, UTC, date, datetime, time, timedelta, timezone
 from functools import lru_cache
 from typing import Final
@@ -17,12 +17,13 @@ from typing import Final
 from msgspec import json
 
 from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.values.distant_times import DistantTimestamp, combined, date_of_ordinal, later, twin_of, with_real_year
 from mynode.values.infinite_times import (
     Infinite,
     infinite_timestamp,
 )
 from mynode.values.styles import styles
-from mynode.values.time_zones import offset_at, session_zone
+from mynode.values.time_zones import in_zone, offset_at, session_zone
 
 EPOCH: Final = datetime(1970, 1, 1)
 EPOCH_UTC: Final = EPOCH.replace(tzinfo=UTC)
@@ -109,25 +110,23 @@ def shifted(value: datetime, by: timedelta) -> datetime:
     try:
         return value + by
     except OverflowError:
-        raise DatetimeOverflowError("timestamp out of range") from None
+        distant: datetime = later(value, by)
+        return distant
 
 
 def date_plus_days(value: date, days: int) -> date:
     """`value + days`. Raises `DatetimeOverflowError`."""
+    if isinstance(value, Infinite):
+        return value
     try:
         return date.fromordinal(value.toordinal() + days)
-    except DatetimeOverflowError:  # It is infinite.
-        return value
     except ValueError, OverflowError:
-        raise DatetimeOverflowError("date out of range") from None
+        return date_of_ordinal(value.toordinal() + days)
 
 
 def in_utc(value: datetime) -> datetime:
     """A time with a time zone, converted to UTC. Raises `DatetimeOverflowError`."""
-    try:
-        return value.astimezone(UTC)
-    except OverflowError:
-        raise DatetimeOverflowError("timestamp out of range") from None
+    return in_zone(value, UTC)
 
 
 def microseconds_of(value: datetime) -> int:
@@ -145,12 +144,12 @@ def microseconds_of_all(values: Sequence[datetime]) -> list[int] | None:
 
 
 def from_microseconds(count: int, *, aware: bool) -> datetime:
-    """The time for a result of `microseconds_of`. Raises `OverflowError` if Python has no such time.
+    """The time for a result of `microseconds_of`. Raises `DatetimeOverflowError`.
 
     Args:
         aware: whether the time has a time zone, which is UTC.
     """
-    return (EPOCH_UTC if aware else EPOCH) + MICROSECOND * count
+    return shifted(EPOCH_UTC if aware else EPOCH, MICROSECOND * count)
 
 
 def rounded_to(value: datetime, digits: int) -> datetime:
@@ -186,6 +185,8 @@ def format_datetime(value: date) -> str:
     """The text form in PostgreSQL's ISO style: `2026-01-02`, `2026-01-02 03:04:05.5` or `2026-01-02 03:04:05+00`."""
     if not isinstance(value, datetime) or isinstance(value, Infinite):
         return value.isoformat()
+    if type(value) is DistantTimestamp:
+        return _format_by_twin(format_datetime, value)
     if value.tzinfo is None:
         return _on_the_clock(value)
     if not (offset := offset_at(value)):
@@ -193,8 +194,13 @@ def format_datetime(value: date) -> str:
     try:
         return _on_the_clock(value + offset) + format_offset(offset)
     except OverflowError:  # In this zone, the moment is on the day after Python's last day, or before its first.
-        clock = format_time(after_midnight(since_midnight(value.time()) + offset)) + format_offset(offset)
-        return f"0001-12-31 {clock} BC" if value.year == 1 else f"10000-01-01 {clock}"
+        return _format_by_twin(format_datetime, value)
+
+
+def _format_by_twin(write: Callable[[date], str], value: date) -> str:
+    twin, cycles = twin_of(value)
+    local = twin.astimezone(session_zone()) if isinstance(twin, datetime) and twin.tzinfo else twin
+    return with_real_year(write(twin), local.year, cycles)
 
 
 def format_in_style(value: date) -> str:
@@ -202,10 +208,10 @@ def format_in_style(value: date) -> str:
     style = styles()
     if style.date_format == "ISO" or isinstance(value, Infinite):
         return format_datetime(value)
+    if not MINYEAR < value.year < MAXYEAR:
+        return _format_by_twin(format_in_style, value)
     zone = ""
     if isinstance(value, datetime) and value.tzinfo is not None:
-        if not MINYEAR < value.year < MAXYEAR:
-            return format_datetime(value)  # Its day in the session's zone may be out of range.
         value = value.astimezone(session_zone())
         zone = " " + ((value.tzname() or "").removeprefix("UTC").removesuffix(":00") or "UTC")
     order = -1 if style.date_order == "DMY" or style.date_format == "German" else 1
@@ -238,4 +244,4 @@ def format_offset(offset: timedelta) -> str:
 
 def midnight(value: date) -> datetime:
     """The beginning of a day, without a time zone."""
-    return infinite_timestamp(value.sign, False) if isinstance(value, Infinite) else datetime.combine(value, time())
+    return infinite_timestamp(value.sign, False) if isinstance(value, Infinite) else combined(value, time())

@@ -45,7 +45,8 @@ A column of an index can also have a descending order, and its NULLs first or la
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
 A CITEXT is encoded as the TEXT in lower case, and an embedding as the BYTEA of its `order`.
-An infinite value has only zeros or only ones after its tag.
+An infinite value has only zeros or only ones after its tag. A DATE before the year 1 sorts just above `-infinity`: it
+is that key, 0xFF, and its day + 2**31 in 4 bytes.
 
 -0.0 is encoded like 0.0, and all NaNs are encoded alike, above infinity. No tag is 0xFF, so `prefix + b"\\xff"` is
 above all keys that begin with `prefix`. UTF-8 has the order of the code points. `key_parts` decodes some keys.
@@ -228,7 +229,9 @@ def _encode_timestamp(value: datetime) -> bytes:
 
 def _encode_date(value: date) -> bytes:
     day = extreme(value, 32) + _OFFSET_32 if isinstance(value, Infinite) else value.toordinal()
-    return _TAGGED_DAY.pack(DATE_TAG, day)
+    if day > 0 or isinstance(value, Infinite):
+        return _TAGGED_DAY.pack(DATE_TAG, day)
+    return _TAGGED_DAY.pack(DATE_TAG, 0) + _TAGGED_DAY.pack(0xFF, day + _OFFSET_32)
 
 
 def _encode_zoned_time(value: ZonedTime) -> bytes:

@@ -8,6 +8,7 @@ from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
 from mynode.values import key_codec as codec
+from mynode.values.distant_times import date_of_ordinal
 from mynode.values.infinite_times import infinite_date, sign_of_extreme
 from mynode.values.numeric_keys import INVERTED
 from mynode.values.packing import DATE_CODE, TIMESTAMP_CODE, TIMESTAMPTZ_CODE, UUID_CODE, unpack_stored
@@ -35,7 +36,6 @@ _FLAT: Final = Category.BOOLEAN, Category.NUMBER, Category.STRING, Category.TIME
 _WIDTHS: Final = {
     8: (codec.INTEGER_TAG, codec.TIMESTAMPTZ_TAG, codec.TIMESTAMP_TAG, codec.FLOAT_TAG, codec.TIME_TAG),
     0: (codec.FALSE_TAG, codec.TRUE_TAG),
-    4: (codec.DATE_TAG,),
     12: (codec.TIMETZ_TAG, codec.INTERVAL_TAG),
     16: (codec.UUID_TAG,),
 }
@@ -63,6 +63,7 @@ def _value(descending: bool) -> str:
 
     forms = [f"{one_of(*tags)}.{{{width}}}" for width, tags in _WIDTHS.items()]
     forms.append(f"{one_of(codec.TEXT_TAG, codec.BYTEA_TAG)}{until(0)}(?>(?:{one_of(0xFF)}{until(0)})*)")
+    forms.append(f"{one_of(codec.DATE_TAG)}.{{4}}(?:{one_of(0xFF)}.{{4}})?+")
     digits = f"{one_of(1, 3, 5, 6)}|{one_of(4)}.{{4}}{until(0)}|{one_of(2)}.{{4}}{until(0xFF)}"
     forms.append(f"{one_of(codec.NUMERIC_TAG)}(?:{digits})")
     return f"(?:{'|'.join(forms)}){one_of(1) * descending}|{one_of(codec.NULL_TAG, 1)}"
@@ -81,6 +82,8 @@ def decode_column(parts: Iterable[bytes], *, descending: bool) -> list[Value]:
 
 
 def _date(part: bytes) -> Value:
+    if part[5:]:
+        return date_of_ordinal(int.from_bytes(part[6:]) - 2**31)
     sign = sign_of_extreme(int.from_bytes(part[1:]) - 2**31, 32)
     return infinite_date(sign) if sign else unpack_stored(DATE_CODE, part[1:])
 

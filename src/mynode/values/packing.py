@@ -5,7 +5,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | code | type        | data                                                                        |
 |------|-------------|-----------------------------------------------------------------------------|
 | 1    | NUMERIC     | its text in ASCII: digits with a point, no exponent; or NaN, ±Infinity      |
-| 2    | DATE        | day 1 is 0001-01-01, 4 bytes big-endian                                     |
+| 2    | DATE        | day 1 is 0001-01-01, 4 bytes big-endian, signed                             |
 | 3    | TIMESTAMP   | microseconds since 1970, 8 bytes big-endian, signed                         |
 | 4    | TIMESTAMPTZ | the same, in UTC                                                            |
 | 5    | UUID        | its 16 bytes                                                                |
@@ -71,6 +71,7 @@ from mynode.values.datetimes import (
     since_midnight,
     with_offset,
 )
+from mynode.values.distant_times import Distant, DistantDate, DistantTimestamp, date_of_ordinal
 from mynode.values.documents import Json, Jsonb
 from mynode.values.embeddings.classes import BY_CODE as EMBEDDINGS
 from mynode.values.embeddings.classes import Embedding
@@ -114,7 +115,7 @@ SORTED_TEXT_CODE: Final = 22
 _INFINITE_TYPES: Final = (InfiniteDate, InfiniteTimestamp, InfiniteInterval)
 EXTENSION_TYPES: Final = frozenset(
     (Decimal, date, datetime, time, ZonedTime, Interval, uuid.UUID, Inet, Citext, *_INFINITE_TYPES)
-).union(EMBEDDINGS.values())
+).union(EMBEDDINGS.values(), (DistantDate, DistantTimestamp))
 """The Python types of the values above that clients can send. They send JSON as text, because it must be checked."""
 
 _extension: Final[Callable[[tuple[int, bytes]], msgpack.ExtType]] = partial(tuple.__new__, msgpack.ExtType)
@@ -127,7 +128,7 @@ _EXT_32: Final = 0xC9
 _STR_32: Final = 0xDB
 _LONG_HEAD: Final = Struct(">BI")
 _UUID_BYTES: Final = 16
-_DAY: Final = Struct(">I")
+_DAY: Final = Struct(">i")
 _MICROSECONDS: Final = Struct(">q")
 _ZONED_TIME: Final = Struct(">qi")
 _INTERVAL: Final = Struct(">iiq")
@@ -152,8 +153,10 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         return _extension((DATE_CODE, _DAY.pack(value.toordinal())))
     if isinstance(value, datetime):
         code = TIMESTAMP_CODE if value.tzinfo is None else TIMESTAMPTZ_CODE
-        if isinstance(value, InfiniteTimestamp):
-            return _extension((code, _MICROSECONDS.pack(extreme(value, 64))))
+        if type(value) is not datetime:
+            if isinstance(value, InfiniteTimestamp):
+                return _extension((code, _MICROSECONDS.pack(extreme(value, 64))))
+            _check_year(value)
         return _extension((code, _MICROSECONDS.pack(microseconds_of(value if value.tzinfo is None else in_utc(value)))))
     if isinstance(value, uuid.UUID):
         return _extension((UUID_CODE, value.bytes))
@@ -165,6 +168,7 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         case InfiniteDate():
             return msgpack.ExtType(DATE_CODE, extreme(value, 32).to_bytes(4, signed=True))
         case date():
+            _check_year(value)
             return msgpack.ExtType(DATE_CODE, _DAY.pack(value.toordinal()))
         case ZonedTime():
             since, seconds = since_midnight(value) // MICROSECOND, value.offset // SECOND
@@ -196,6 +200,11 @@ def pack_value(value: object) -> msgpack.ExtType | str:
         case Record():
             return format_text(value)
     raise TypeError(f"{type(value).__name__} is not a SQL value")
+
+
+def _check_year(value: date) -> None:
+    if isinstance(value, Distant) and OLDER_MEMBERS.get()(()):
+        raise PrerequisiteStateError("years before 1 and after 9999 cannot be used until all nodes are upgraded")
 
 
 def _range_fields(value: Range) -> tuple[Value, ...]:
@@ -332,7 +341,7 @@ def unpack_value(code: int, data: bytes) -> Value:
         if code == UUID_CODE and len(data) == _UUID_BYTES:
             return uuid.UUID(bytes=data)
         if code == DATE_CODE and len(data) == _DAY.size:
-            return date.fromordinal(_DAY.unpack(data)[0])
+            return date_of_ordinal(_DAY.unpack(data)[0])
         if code in (TIMESTAMP_CODE, TIMESTAMPTZ_CODE) and len(data) == _MICROSECONDS.size:
             return from_microseconds(_MICROSECONDS.unpack(data)[0], aware=code == TIMESTAMPTZ_CODE)
         if code == TIME_CODE and len(data) == _MICROSECONDS.size:

@@ -22,7 +22,7 @@ import struct
 import zoneinfo
 from contextvars import ContextVar
 from datetime import UTC, datetime, timedelta, timezone, tzinfo
-from functools import cache, lru_cache
+from functools import cache, lru_cache, partial
 from io import BytesIO
 from pathlib import Path
 from typing import Final, NamedTuple
@@ -31,7 +31,8 @@ from zlib import crc32
 import tzdata
 
 from mynode.base.process.installation import loading
-from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError, InvalidTimeZoneOffsetError
+from mynode.base.sql_errors import InvalidParameterValueError, InvalidTimeZoneOffsetError
+from mynode.values.distant_times import DistantTimestamp, by_twin, twin_of
 from mynode.values.doubts import is_watched
 from mynode.values.infinite_times import (
     Infinite,
@@ -140,7 +141,15 @@ def to_local(moment: datetime, zone: tzinfo | None = None) -> datetime:
     try:
         return _with_zone(moment.astimezone(zone), None) + _NO_OFFSET  # Adding clears `fold`.
     except OverflowError:
-        raise DatetimeOverflowError("timestamp out of range") from None
+        return by_twin(partial(to_local, zone=zone), moment)
+
+
+def in_zone(moment: datetime, zone: tzinfo) -> datetime:
+    """`moment.astimezone(zone)`, even if the result is distant. Raises `DatetimeOverflowError`."""
+    try:
+        return moment.astimezone(zone)
+    except OverflowError:
+        return by_twin(partial(in_zone, zone=zone), moment)
 
 
 def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
@@ -151,7 +160,7 @@ def to_moment(local: datetime, zone: tzinfo | None = None) -> datetime:
     try:
         return _with_zone(local - offset_in(zone, local), UTC)
     except OverflowError:
-        raise DatetimeOverflowError("timestamp out of range") from None
+        return by_twin(partial(to_moment, zone=zone), local)
 
 
 def offset_at(moment: datetime) -> timedelta:
@@ -159,10 +168,8 @@ def offset_at(moment: datetime) -> timedelta:
     zone = _SESSION_ZONE.get()
     if zone is UTC:
         return _NO_OFFSET
-    if (
-        not _FIRST_SAFE <= moment <= _LAST_SAFE
-    ):  # The local time may not exist in Python. No zone changes on those days.
-        moment = min(max(moment, _FIRST_SAFE), _LAST_SAFE)
+    if not _FIRST_SAFE <= moment <= _LAST_SAFE:  # The local time may not exist in Python.
+        moment = _LAST_SAFE if isinstance(moment, Infinite) else twin_of(moment)[0]
     return zone.utcoffset(moment.astimezone(zone)) or _NO_OFFSET
 
 
@@ -304,5 +311,7 @@ def offset_in(zone: tzinfo, local: datetime) -> timedelta:
         return zone.utcoffset(None)
     if isinstance(local, Infinite):
         return timedelta()
+    if type(local) is DistantTimestamp:
+        local = local.twin
     other = local.replace(fold=1 - local.fold)
     return min(zone.utcoffset(local) or _NO_OFFSET, zone.utcoffset(other) or _NO_OFFSET)

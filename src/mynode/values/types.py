@@ -78,6 +78,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.values.citext import Citext
 from mynode.values.datetimes import ZonedTime
+from mynode.values.distant_times import Distant
 from mynode.values.documents import Json, Jsonb
 from mynode.values.embeddings.classes import BY_NAME as EMBEDDING_CLASSES
 from mynode.values.embeddings.classes import Embedding
@@ -994,6 +995,8 @@ def _python_type(value: Value) -> type:
         return _Lsn
     if isinstance(value, datetime) and value.tzinfo is not None:
         return _AwareInfinite if type(value) is InfiniteTimestamp else AwareDatetime
+    if isinstance(value, Distant):
+        return type(value.twin)
     if type(value) is int and not -MAX_INTEGER <= value <= MAX_INTEGER:
         return WideInteger
     if isinstance(value, str):  # also a `padding.Padded`

@@ -20,6 +20,7 @@ from mynode.base.security.scram import MAX_ITERATIONS, SALT_BYTES, Verifier
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateObjectError,
+    FeatureNotSupportedError,
     InsufficientPrivilegeError,
     InvalidParameterValueError,
     ObjectInUseError,
@@ -58,6 +59,7 @@ from mynode.sql.plan.result import Completion, Notice
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.datetime_texts import parse_timestamptz
+from mynode.values.distant_times import Distant
 from mynode.values.types import MAX_INTEGER
 lazy from mynode.relation.subscriptions import subscriptions
 lazy from mynode.sql.large_objects import api as large_objects
@@ -246,7 +248,10 @@ class _RoleChange:
             given["password"] = self._verifier(password)
         until = given.get("valid_until")
         if isinstance(until, str):
-            given["valid_until"] = None if until == _NEVER else parse_timestamptz(until).isoformat()
+            moment = None if until == _NEVER else parse_timestamptz(until)
+            if isinstance(moment, Distant):
+                raise FeatureNotSupportedError("VALID UNTIL needs a year from 1 to 9999", hint="Use 'infinity'.")
+            given["valid_until"] = None if moment is None else moment.isoformat()
         return replace(role, **given)
 
     def _verifier(self, password: str) -> str | None:

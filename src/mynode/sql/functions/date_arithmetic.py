@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import calendar
 from collections.abc import Callable, Iterator
-from datetime import UTC, datetime, timedelta, tzinfo
+from datetime import MAXYEAR, MINYEAR, UTC, datetime, timedelta, tzinfo
 from functools import partial
 from typing import Any, Final
 
@@ -18,6 +18,7 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.intervals import negate
 from mynode.sql.functions.series import returning
 from mynode.values.datetimes import DAY, MICROSECOND, midnight, shifted
+from mynode.values.distant_times import combined, date_of
 from mynode.values.infinite_times import (
     Infinite,
     infinite_timestamp,
@@ -68,9 +69,10 @@ def minus(value: datetime, interval: Interval) -> datetime:
 
 def _months_later(value: datetime, months: int) -> datetime:
     year, month = divmod(value.year * MONTHS_PER_YEAR + value.month - 1 + months, MONTHS_PER_YEAR)
-    if not 1 <= year <= 9999:
-        raise DatetimeOverflowError("timestamp out of range")
-    return value.replace(year, month + 1, min(value.day, _days_in(year, month + 1)))
+    day = min(value.day, _days_in(year, month + 1))
+    if type(value) is datetime and MINYEAR <= year <= MAXYEAR:
+        return value.replace(year, month + 1, day)
+    return combined(date_of(year, month + 1, day), value.timetz())
 
 
 def _days_in(year: int, month: int) -> int:
@@ -80,6 +82,10 @@ def _days_in(year: int, month: int) -> int:
 def difference(left: datetime, right: datetime) -> Interval:
     """`left - right` in days and a time."""
     if type(left) is type(right) is datetime:
+        return elapsed(left - right)
+    if not isinstance(left, Infinite) and not isinstance(right, Infinite):
+        if abs(left - right) >= 2**63 * MICROSECOND:
+            raise DatetimeOverflowError("interval out of range")
         return elapsed(left - right)
     return infinite_interval(sign_of_sum((1, left), (-1, right)))
 

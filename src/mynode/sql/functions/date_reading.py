@@ -28,6 +28,7 @@ from mynode.sql.functions.date_templates import ROMAN_MONTHS, date_items
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item
 from mynode.values.datetimes import DAYS, MICROSECOND_DIGITS, MONTHS, rounded_to, shifted
+from mynode.values.distant_times import combined, date_of, date_of_ordinal
 from mynode.values.text import shortened
 from mynode.values.time_zones import MAX_ZONE_HOURS, is_abbreviation, offset_in, to_moment, zone_named
 from mynode.values.types import DATE, TEXT, TIMESTAMPTZ
@@ -353,7 +354,7 @@ def text_to_time(text: str, template: str) -> datetime:
         return to_moment(local)
     fields = _fields_of(text, template)
     clock = _time_of(fields, text)
-    local = datetime.combine(_date_of(fields, text), clock)
+    local = combined(_date_of(fields, text), clock)
     offset = _offset_of(fields, text)
     moment = shifted(local, -offset).replace(tzinfo=UTC) if fields["zone sign"] else to_moment(local, _zone_of(fields))
     return rounded_to(moment, fields["precision"] or MICROSECOND_DIGITS)
@@ -388,7 +389,7 @@ def read_by_template(text: str, template: str) -> date | time:
     if patterns <= _OF_TIME | _OF_ZONE:
         return clock
     found = _date_of(fields, text)
-    return datetime.combine(found, clock) if timed else found
+    return combined(found, clock) if timed else found
 
 
 _ANY_DAY: Final = date(2000, 1, 1)
@@ -452,13 +453,15 @@ def _zone_of(fields: _Fields) -> tzinfo | None:
 
 
 def _year_of(fields: _Fields) -> int:
-    """The year; 0 for all years before 1, and if the text has no year."""
+    """The year. 0 is 1 BC, which is also the year of a text that has none."""
     sign = -1 if fields["before Christ"] else 1
     year, century = fields["year"], sign * fields["century"]
     if year and not (century and fields["digits of year"] <= 2):
-        return max(sign * year, 0)
-    in_century = year % 100 if year else 1
-    return max(100 * (century - 1) + (in_century or 100), 0)
+        return sign * year + (sign * year < 0)
+    in_century = (year % 100 or 100) if year else 1
+    if century < 0:
+        return 100 * (century + 1) - in_century + 1 if year else 100 * century + 1
+    return 100 * (century - 1) + in_century if century else 0
 
 
 def _date_of(fields: _Fields, text: str) -> date:
@@ -484,24 +487,20 @@ def _date_of(fields: _Fields, text: str) -> date:
                 year, month, day = _day(_first_monday(year) + fields["day of year"] - 1)
             else:
                 month, day = _in_year(year, fields["day of year"], month, day)
-        if not year:
-            raise DatetimeOverflowError(
-                f'date out of range: "{shortened(text)}"',
-                hint="Dates before the year 1 are not supported, and input without a year means 1 BC.",
-            )
-        return date(year, month, day)
+        return date_of(year, month, day)
     except ValueError, OverflowError:
         raise _field_error(text) from None
 
 
 def _day(ordinal: int) -> tuple[int, int, int]:
-    found = date.fromordinal(ordinal)
+    found = date_of_ordinal(ordinal)
     return found.year, found.month, found.day
 
 
 def _first_monday(year: int) -> int:
     """The ordinal of the first day of an ISO year."""
-    return date.fromisocalendar(year, 1, 1).toordinal()
+    fourth = date_of(year, 1, 4)
+    return fourth.toordinal() - fourth.weekday()
 
 
 def _in_year(year: int, day_of_year: int, month: int, day: int) -> tuple[int, int]:
@@ -509,7 +508,7 @@ def _in_year(year: int, day_of_year: int, month: int, day: int) -> tuple[int, in
 
     The month is 13 if the year has fewer days.
     """
-    ends = [0, *accumulate(calendar.monthrange(year, month)[1] for month in range(1, 13))]
+    ends = [0, *accumulate(calendar.monthrange(400 + year % 400, month)[1] for month in range(1, 13))]
     found = max(bisect_left(ends, day_of_year), 1)
     return month if month > 1 else found, day if day > 1 else day_of_year - ends[found - 1]
 

@@ -7,14 +7,15 @@ from datetime import date, datetime, timedelta
 from functools import partial
 from typing import Final
 
-from mynode.base.sql_errors import DatetimeOverflowError
+from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item, ordinal_suffix, template_reader
 from mynode.values.datetimes import DAYS, MONTHS, format_offset, midnight
+from mynode.values.distant_times import year_of_era
 from mynode.values.infinite_times import (
     Infinite,
 )
-from mynode.values.time_zones import session_zone
+from mynode.values.time_zones import in_zone, session_zone
 from mynode.values.types import DATE, TEXT, TIMESTAMP, TIMESTAMPTZ
 
 ROMAN_MONTHS: Final = ("I", "II", "III", "IV", "V", "VI", "VII", "VIII", "IX", "X", "XI", "XII")
@@ -34,14 +35,14 @@ def _seconds_of_day(value: datetime) -> int:
 
 
 _NUMBERS: Final[dict[str, tuple[int, Callable[[datetime], int]]]] = {
-    "YYYY": (4, lambda value: value.year),
-    "YYY": (3, lambda value: value.year % 1000),
-    "YY": (2, lambda value: value.year % 100),
-    "Y": (1, lambda value: value.year % 10),
-    "IYYY": (4, lambda value: value.isocalendar().year),
-    "IYY": (3, lambda value: value.isocalendar().year % 1000),
-    "IY": (2, lambda value: value.isocalendar().year % 100),
-    "I": (1, lambda value: value.isocalendar().year % 10),
+    "YYYY": (4, lambda value: year_of_era(value.year)),
+    "YYY": (3, lambda value: year_of_era(value.year) % 1000),
+    "YY": (2, lambda value: year_of_era(value.year) % 100),
+    "Y": (1, lambda value: year_of_era(value.year) % 10),
+    "IYYY": (4, lambda value: year_of_era(value.isocalendar().year)),
+    "IYY": (3, lambda value: year_of_era(value.isocalendar().year) % 1000),
+    "IY": (2, lambda value: year_of_era(value.isocalendar().year) % 100),
+    "I": (1, lambda value: year_of_era(value.isocalendar().year) % 10),
     "MM": (2, lambda value: value.month),
     "DDD": (3, lambda value: value.timetuple().tm_yday),
     "IDDD": (3, _day_of_iso_year),
@@ -51,7 +52,7 @@ _NUMBERS: Final[dict[str, tuple[int, Callable[[datetime], int]]]] = {
     "WW": (2, lambda value: (value.timetuple().tm_yday - 1) // 7 + 1),
     "W": (1, lambda value: (value.day - 1) // 7 + 1),
     "IW": (2, lambda value: value.isocalendar().week),
-    "CC": (2, lambda value: (value.year + 99) // 100),
+    "CC": (2, DATE_PARTS["century"]),
     "J": (1, lambda value: value.toordinal() + 1_721_425),
     "Q": (1, lambda value: (value.month + 2) // 3),
     "HH24": (2, lambda value: value.hour),
@@ -79,8 +80,8 @@ _WORDS: Final[dict[str, tuple[int, Callable[[datetime], str]]]] = {
     "RM": (4, lambda value: ROMAN_MONTHS[value.month - 1]),
     **dict.fromkeys(("A.M.", "P.M."), (0, lambda value: "A.M." if value.hour < 12 else "P.M.")),
     **dict.fromkeys(("AM", "PM"), (0, lambda value: "AM" if value.hour < 12 else "PM")),
-    **dict.fromkeys(("A.D.", "B.C."), (0, lambda _: "A.D.")),
-    **dict.fromkeys(("AD", "BC"), (0, lambda _: "AD")),
+    **dict.fromkeys(("A.D.", "B.C."), (0, lambda value: "A.D." if value.year > 0 else "B.C.")),
+    **dict.fromkeys(("AD", "BC"), (0, lambda value: "AD" if value.year > 0 else "BC")),
     "TZ": (0, lambda value: "" if value.tzinfo is None else (value.tzname() or "").removeprefix("UTC") or "UTC"),
 }
 """Word patterns, each with its space-padded width. The prefix FM turns padding off."""
@@ -103,10 +104,7 @@ def time_to_text(value: datetime, template: str) -> str | None:
     if isinstance(value, Infinite):
         return None
     if value.tzinfo is not None:
-        try:
-            value = value.astimezone(session_zone())
-        except OverflowError:
-            raise DatetimeOverflowError("timestamp out of range") from None
+        value = in_zone(value, session_zone())
     return _writer_of(template)(value) if template else None
 
 
@@ -136,9 +134,9 @@ def _field(item: Item) -> tuple[str, Callable[[datetime], object]]:
     if pattern in _WORDS or pattern in _ZONES:
         return "%s", partial(_word if pattern in _WORDS else _offset, item)
     if pattern == "Y,YYY":
-        return "%s", lambda value: _with_suffix(f"{value.year:05,d}", item)
+        return "%s", lambda value: _with_suffix(f"{year_of_era(value.year):05,d}", item)
     width, number_of = _FRACTIONS.get(pattern) or _NUMBERS[pattern]
-    specifier = "%d" if item.prefix == "FM" and pattern in _NUMBERS else f"%0{width}d"
+    specifier = "%d" if item.prefix == "FM" and pattern in _NUMBERS else f"%.{width}d"
     if item.suffix:
         return "%s", lambda value: _with_suffix(specifier % number_of(value), item)
     return specifier, number_of
@@ -149,7 +147,7 @@ def _with_suffix(digits: str, item: Item) -> str:
 
 
 def _offset(item: Item, value: datetime) -> str:
-    text = format_offset(value.utcoffset() or timedelta())
+    text = format_offset(value.utcoffset() or timedelta())[:6]
     match item.pattern:
         case "TZH":
             return text[:3]

@@ -4,7 +4,8 @@ from __future__ import annotations
 
 import math
 from collections.abc import Callable
-from datetime import UTC, date, datetime, time, timedelta, tzinfo
+from contextlib import suppress
+from datetime import MAXYEAR, MINYEAR, UTC, date, datetime, time, timedelta, tzinfo
 from decimal import Decimal
 from typing import Final, NoReturn
 
@@ -19,6 +20,7 @@ from mynode.values.datetimes import (
     midnight,
     shifted,
 )
+from mynode.values.distant_times import combined, date_of
 from mynode.values.infinite_times import (
     Infinite,
     infinite_timestamp,
@@ -30,7 +32,7 @@ from mynode.values.types import BOOLEAN, DATE, FLOAT, INTEGER, NUMERIC, TEXT, TI
 
 _SECONDS_PER_DAY: Final = 86_400
 _MICROSECONDS: Final = 10**6
-_MOST_SECONDS: Final = 1e12
+_MOST_SECONDS: Final = 1e13
 _JULIAN_DAY_OF_ORDINAL_ZERO: Final = 1_721_425
 
 
@@ -40,12 +42,18 @@ def days_between(left: date, right: date) -> int:
 
 # --- parts ----------------------------------------------------------------------------------------------------------
 
+
+def without_zero(number: int) -> int:
+    """There is no year or century 0. The one before 1 is -1."""
+    return number if number > 0 else number - 1
+
+
 DATE_PARTS: Final[dict[str, Callable[[date], int]]] = {
-    "millennium": lambda value: (value.year + 999) // 1000,
-    "century": lambda value: (value.year + 99) // 100,
+    "millennium": lambda value: without_zero((value.year + 999) // 1000),
+    "century": lambda value: without_zero((value.year + 99) // 100),
     "decade": lambda value: value.year // 10,
-    "year": lambda value: value.year,
-    "isoyear": lambda value: value.isocalendar().year,
+    "year": lambda value: without_zero(value.year),
+    "isoyear": lambda value: without_zero(value.isocalendar().year),
     "quarter": lambda value: (value.month + 2) // 3,
     "month": lambda value: value.month,
     "week": lambda value: value.isocalendar().week,
@@ -198,9 +206,9 @@ def truncate(field: str, value: datetime) -> datetime:
         return value
     if unit in _DAY_STARTS:
         year, month, day = _DAY_STARTS[unit](value)
-        if year < 1:
-            raise DatetimeOverflowError("timestamp out of range")
-        return datetime(year, month, day, 0, 0, 0, 0, value.tzinfo)
+        if MINYEAR <= year <= MAXYEAR:
+            return datetime(year, month, day, 0, 0, 0, 0, value.tzinfo)
+        return combined(date_of(year, month, day), time(tzinfo=value.tzinfo))
     if unit in _LENGTHS:
         return value - (value - (_MONDAY if value.tzinfo is None else _MONDAY_UTC)) % _LENGTHS[unit]
     raise (unsupported if unit in ZONE_PARTS else unrecognized)(
@@ -232,10 +240,11 @@ def _truncate_moment(field: str, value: datetime, zone: tzinfo) -> datetime:
 
 
 def make_date(year: int, month: int, day: int) -> date:
-    try:
-        return date(year, month, day)
-    except ValueError, OverflowError:
-        raise DatetimeOverflowError(f"date field value out of range: {year}-{month:02d}-{day:02d}") from None
+    """A negative year is before Christ."""
+    with suppress(ValueError, OverflowError):
+        if year:
+            return date_of(year + (year < 0), month, day)
+    raise DatetimeOverflowError(f"date field value out of range: {year}-{month:02d}-{day:02d}")
 
 
 def make_timestamp(year: int, month: int, day: int, hour: int, minute: int, second: float) -> datetime:
@@ -244,7 +253,7 @@ def make_timestamp(year: int, month: int, day: int, hour: int, minute: int, seco
     if not in_minute or (hour == 24 and (minute or second)):
         raise DatetimeOverflowError(f"time field value out of range: {hour}:{minute:02d}:{second:02g}")
     microseconds = ((hour * 60 + minute) * 60) * _MICROSECONDS + round(second * _MICROSECONDS)
-    return _from_microseconds(microseconds_of(start) + microseconds, aware=False)
+    return from_microseconds(microseconds_of(start) + microseconds, aware=False)
 
 
 def make_timestamptz(year: int, month: int, day: int, hour: int, minute: int, second: float) -> datetime:
@@ -264,14 +273,7 @@ def to_timestamp(seconds: float) -> datetime:
         raise DatetimeOverflowError("timestamp cannot be NaN")
     if abs(seconds) > _MOST_SECONDS:
         raise DatetimeOverflowError("timestamp out of range")
-    return _from_microseconds(round(seconds * _MICROSECONDS), aware=True)
-
-
-def _from_microseconds(count: int, *, aware: bool) -> datetime:
-    try:
-        return from_microseconds(count, aware=aware)
-    except OverflowError:
-        raise DatetimeOverflowError("timestamp out of range") from None
+    return from_microseconds(round(seconds * _MICROSECONDS), aware=True)
 
 
 def local_to_moment(zone: str, value: datetime) -> datetime:

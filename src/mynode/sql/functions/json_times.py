@@ -19,13 +19,14 @@ from mynode.base.sql_errors import (
 from mynode.sql.functions.date_reading import read_by_template
 from mynode.values.datetime_texts import parse_timetz
 from mynode.values.datetimes import EPOCH, in_session_zone, midnight, since_midnight
+from mynode.values.distant_times import combined, date_of
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import MAX_FRACTION_DIGITS, MAX_INTEGER
 
 TimeItem: TypeAlias = date | time
 
 _ISO: Final = re.compile(
-    r"(?P<date>\d{4}-\d\d?-\d\d?)?(?:(?(date)[T ])(?P<time>\d\d?:\d\d?:\d\d?(?:\.\d{1,6})?)"
+    r"(?P<date>(?!0000)\d{4,7}-\d\d?-\d\d?)?(?:(?(date)[T ])(?P<time>\d\d?:\d\d?:\d\d?(?:\.\d{1,6})?)"
     r"(?: ?(?P<sign>[+-])(?P<hours>\d\d?)(?::(?P<minutes>\d\d))?| ?(?P<zone>[A-Za-z]{1,10}))?)?",
     re.ASCII,
 )
@@ -79,7 +80,7 @@ def read_time(text: str, template: str | None, method: str = "datetime") -> Time
 
 
 def _read(found: re.Match[str]) -> TimeItem:
-    day = date(*map(int, found["date"].split("-"))) if found["date"] else None
+    day = date_of(*map(int, found["date"].split("-"))) if found["date"] else None
     if found["time"] is None and day is not None:
         return day
     offset = None
@@ -91,7 +92,7 @@ def _read(found: re.Match[str]) -> TimeItem:
     seconds, _, fraction = found["time"].partition(".")
     hour, minute, second = map(int, seconds.split(":"))
     clock = time(hour, minute, second, int(fraction.ljust(6, "0")), None if offset is None else timezone(offset))
-    return clock if day is None else datetime.combine(day, clock)
+    return clock if day is None else combined(day, clock)
 
 
 def converted_time(method: str, precision: tuple[int, ...], text: str, *, in_zone: bool) -> TimeItem:

@@ -76,8 +76,8 @@ def _writer(kind: type) -> Callable[[Any], str]:
 
 def _timestamp(value: datetime) -> str:
     """JSON adds the minutes to a zone offset in whole hours."""
-    text = format_datetime(value).replace(" ", "T", 1)
-    return f'"{text}:00"' if text[-3] in "+-" else f'"{text}"'
+    text, space, era = format_datetime(value).replace(" ", "T", 1).partition(" ")
+    return f'"{text}:00{space}{era}"' if text[-3] in "+-" else f'"{text}{space}{era}"'
 
 
 def _canonical(value: Value) -> str:

@@ -60,7 +60,7 @@ def time_difference(left: time, right: time) -> Interval:
 
 def _on_day(value: time, day: date) -> datetime:
     """The time on this day; for a time with a time zone, in UTC. Raises `DatetimeOverflowError`."""
-    local = midnight(day) + since_midnight(value)
+    local = shifted(midnight(day), since_midnight(value))
     return shifted(local, -value.offset).replace(tzinfo=UTC) if isinstance(value, ZonedTime) else local
 
 

@@ -18,7 +18,7 @@ from __future__ import annotations
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import suppress
 from dataclasses import dataclass, replace
-from datetime import date
+from datetime import date, datetime
 from decimal import Decimal
 from itertools import repeat
 from typing import Any, Final, TypeAlias
@@ -31,6 +31,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.values.compare import exact
 from mynode.values.datetimes import EPOCH_UTC, from_microseconds, microseconds_of
+from mynode.values.distant_times import date_of_ordinal
 from mynode.values.embeddings.classes import DenseEmbedding
 from mynode.values.embeddings.distances import DenseRows, matrix_of
 from mynode.values.infinite_times import Infinite, extreme, infinite_date, infinite_timestamp, sign_of_extreme
@@ -52,6 +53,8 @@ LONG_LIMIT: Final = 10**120
 """The magnitude that no computed integer may reach."""
 LONG_POWERS: Final = 10 ** np.arange(250).astype(object)
 EPOCH_DAY: Final = date(1970, 1, 1).toordinal()
+_PYTHONS_DAYS: Final = date.min.toordinal(), date.max.toordinal()
+_PYTHONS_TIMES: Final = microseconds_of(datetime.min), microseconds_of(datetime.max)
 PYTHON_ROWS: Final = 2_048
 """How many values Python code handles between two pauses."""
 BATCH_ROWS: Final = 65_536
@@ -357,25 +360,25 @@ def _decimals(numbers: Numbers) -> list[Any]:
     return list(map(EXACT.multiply, numbers.data.tolist(), repeat(Decimal(1).scaleb(-numbers.scale))))
 
 
-def may_be_infinite(times: Numbers) -> bool:
-    """Whether a vector of dates or times can have an infinite one."""
-    return times.most >= (2**31 if times.kind is Kind.DATE else LIMIT) - 1
+def may_be_extreme(times: Numbers) -> bool:
+    """Whether a vector of dates or times can have an infinite one, or one so late that arithmetic could overflow."""
+    return times.most >= LIMIT // 2 // (MICROSECONDS_PER_DAY if times.kind is Kind.DATE else 1)
 
 
 def _times(times: Numbers) -> list[Any]:
     is_date, aware = times.kind is Kind.DATE, times.kind is Kind.TIMESTAMPTZ
-    if not may_be_infinite(times):
-        if aware:
-            return list(map(EPOCH_UTC.__add__, times.wide.view("m8[us]").tolist()))
-        found: list[Any] = ((times.wide - EPOCH_DAY).view("M8[D]") if is_date else times.wide.view("M8[us]")).tolist()
-        return found
-    numbers = times.data.tolist()
-    if is_date:
-        return [infinite_date(sign) if (sign := sign_of_extreme(n, 32)) else date.fromordinal(n) for n in numbers]
-    return [
-        infinite_timestamp(sign, aware) if (sign := sign_of_extreme(n, 64)) else from_microseconds(n, aware=aware)
-        for n in numbers
-    ]
+    usual = times.wide.clip(*(_PYTHONS_DAYS if is_date else _PYTHONS_TIMES))
+    if aware:
+        found: list[Any] = list(map(EPOCH_UTC.__add__, usual.view("m8[us]").tolist()))
+    else:
+        found = ((usual - EPOCH_DAY).view("M8[D]") if is_date else usual.view("M8[us]")).tolist()
+    others = np.flatnonzero((usual != times.data) & ~times.are_null())
+    for at, number in zip(others.tolist(), times.data.take(others).tolist(), strict=True):
+        if sign := sign_of_extreme(number, 32 if is_date else 64):
+            found[at] = infinite_date(sign) if is_date else infinite_timestamp(sign, aware)
+        else:
+            found[at] = date_of_ordinal(number) if is_date else from_microseconds(number, aware=aware)
+    return found
 
 
 def _microseconds(interval: Interval) -> int:

@@ -23,7 +23,7 @@ from mynode.sql.execution.vectors.columns import (
     Ordinals,
     Vector,
     as_objects,
-    may_be_infinite,
+    may_be_extreme,
     nulls_of,
 )
 from mynode.sql.execution.vectors.keys import grouped
@@ -34,7 +34,6 @@ from mynode.sql.functions.function import Function
 from mynode.sql.physical.kinds import Kind
 from mynode.sql.plan.expressions import Call, columns_in
 from mynode.values.datetimes import MICROSECOND, from_microseconds, microseconds_of
-from mynode.values.infinite_times import Infinite
 from mynode.values.intervals import Interval
 from mynode.values.time_units import unit_named
 from mynode.values.time_zones import session_zone, to_local, to_moment, zone_named
@@ -138,7 +137,7 @@ def are_safe(times: Array) -> bool:
 
 def seconds(function: Function, times: Numbers, others: Others) -> Numbers | None:
     """The results of `extract(epoch …)`; None for other functions."""
-    if function.name not in _EXTRACTING or unit_named(others[0]) != "epoch" or may_be_infinite(times):
+    if function.name not in _EXTRACTING or unit_named(others[0]) != "epoch" or may_be_extreme(times):
         return None
     exact = Numbers(Kind.NUMERIC, times.data, times.nulls, times.most, 6)
     if function.result is NUMERIC:
@@ -151,7 +150,7 @@ def seconds(function: Function, times: Numbers, others: Others) -> Numbers | Non
 
 def difference(left: Numbers, right: Numbers) -> Numbers | None:
     """The days between dates, or the intervals between times."""
-    if may_be_infinite(left) or may_be_infinite(right):
+    if may_be_extreme(left) or may_be_extreme(right):
         return None
     kind = Kind.INTEGER if left.kind is Kind.DATE else Kind.INTERVAL
     return Numbers.of(kind, left.wide - right.wide, nulls_of(left, right))
@@ -161,7 +160,7 @@ def days_later(sign: int, day: Numbers, days: Numbers) -> Numbers | None:
     """`day + days` or `day - days`."""
     data, nulls = day.wide + sign * days.wide, nulls_of(day, days)
     data = data if nulls is None else np.where(nulls, 1, data)
-    is_valid = not may_be_infinite(day) and data.min() >= 1 and data.max() <= date.max.toordinal()
+    is_valid = not may_be_extreme(day) and data.min() >= 1 and data.max() <= date.max.toordinal()
     return Numbers.of(Kind.DATE, data, nulls) if is_valid else None
 
 
@@ -174,12 +173,12 @@ def after_epoch(seconds: Numbers) -> Numbers | None:
 
 def midnight(day: Numbers) -> Numbers | None:
     """Dates as times without a zone."""
-    return None if may_be_infinite(day) else Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _DAY, day.nulls)
+    return None if may_be_extreme(day) else Numbers.of(Kind.TIMESTAMP, (day.wide - EPOCH_DAY) * _DAY, day.nulls)
 
 
 def day_of(time: Numbers) -> Numbers | None:
     """The dates of times without a zone."""
-    return None if may_be_infinite(time) else Numbers.of(Kind.DATE, time.wide // _DAY + EPOCH_DAY, time.nulls)
+    return None if may_be_extreme(time) else Numbers.of(Kind.DATE, time.wide // _DAY + EPOCH_DAY, time.nulls)
 
 
 # --- functions that move each time ------------------------------------------------------------------------------------
@@ -196,7 +195,7 @@ def moved(function: Function, times: Numbers, others: Others) -> Numbers | None:
 
 
 def _to_bin(times: Numbers, stride: Any, origin: Any) -> Array | None:
-    if stride.parts[0] or not timedelta() < stride < timedelta(10**6) or isinstance(origin, Infinite):
+    if stride.parts[0] or not timedelta() < stride < timedelta(10**6) or type(origin) is not datetime:
         return None
     length = timedelta(stride.days, stride.seconds, stride.microseconds) // MICROSECOND
     starts: Array = times.wide - (times.wide - microseconds_of(origin)) % length

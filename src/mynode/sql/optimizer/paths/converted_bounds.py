@@ -14,7 +14,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from datetime import UTC, date, datetime, timedelta
+from datetime import UTC, date, datetime, time, timedelta
 from functools import partial
 from math import copysign, inf
 from typing import Final
@@ -30,6 +30,7 @@ from mynode.sql.optimizer.estimate import table_rows
 from mynode.sql.optimizer.normalize.fold_constants import folded
 from mynode.sql.plan.effects import is_widening
 from mynode.sql.plan.expressions import Call, Constant, Expression, is_built_in, is_fixed, only_if
+from mynode.values.distant_times import combined
 from mynode.values.inet import Inet
 from mynode.values.infinite_times import Infinite, infinite_timestamp
 from mynode.values.reals import to_real
@@ -142,8 +143,8 @@ def _bound(stored: SqlType, cast: SqlType, sign: int) -> Function:
     if cast is DATE:
         return Function(f"{end}_time", (cast,), stored, partial(_end_of_day, sign, aware=stored is TIMESTAMPTZ))
 
-    def bound(time: datetime) -> date:
-        local = _local(time, sign) if cast is TIMESTAMPTZ else time
+    def bound(moment: datetime) -> date:
+        local = _local(moment, sign) if cast is TIMESTAMPTZ else moment
         return local.date() if stored is DATE else local
 
     return Function(f"{end}_local", (cast,), stored, bound)
@@ -154,7 +155,7 @@ def _end_of_day(sign: int, day: date, *, aware: bool) -> datetime:
     if isinstance(day, Infinite):
         return infinite_timestamp(day.sign, aware=aware)
     try:
-        local = datetime(day.year, day.month, day.day, tzinfo=UTC) + timedelta(sign > 0)
+        local = combined(day, time(tzinfo=UTC)) + timedelta(sign > 0)
         if not aware:
             return local.replace(tzinfo=None)
         return local - (max if sign < 0 else min)(offset_at(local + shift) for shift in _NEARBY)
