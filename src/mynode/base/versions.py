@@ -17,7 +17,7 @@
 |        |         | NOT NULL with names, NOT ENFORCED, temporal keys, virtual columns, identities of partitions  |
 |        |         | options and grantors of memberships; MAINTAIN; `old`, `new` and newer MERGE in definitions   |
 |        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |
-|        |         | dates and timestamps before the year 1 and after 9999                                        |
+|        |         | dates and timestamps before the year 1 and after 9999; arrays with other lower bounds than 1 |
 |        |         | TABLESAMPLE in definitions; the list of taken ids (`mvcc.taken_ids`)                         |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format

@@ -43,7 +43,7 @@ from mynode.base.sql_errors import (
     InvalidBinaryRepresentationError,
     InvalidTimeZoneOffsetError,
 )
-from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, first_number
+from mynode.values.arrays import MAX_DIMENSIONS, Array, dimensions, elements, lower_bounds, shaped
 from mynode.values.datetimes import SECOND, ZonedTime, after_midnight, shifted, since_midnight, with_offset
 from mynode.values.distant_times import date_of_ordinal
 from mynode.values.documents import Json
@@ -299,7 +299,7 @@ def encode_array(element_oid: int, encode: Callable[[Any], bytes]) -> Callable[[
         sizes = dimensions(array)
         flat = array if len(sizes) == 1 and len(array) <= ROWS_PER_BATCH else list(elements(array))
         parts = [_ARRAY_HEAD.pack(len(sizes), None in flat, element_oid)]
-        parts += [_DIMENSION.pack(size, first_number(array)) for size in sizes]
+        parts += map(_DIMENSION.pack, sizes, lower_bounds(array))
         for element in flat:
             data = b"" if element is None else encode(element)
             parts += (_INT32.pack(_NULL_LENGTH if element is None else len(data)), data)
@@ -309,7 +309,7 @@ def encode_array(element_oid: int, encode: Callable[[Any], bytes]) -> Callable[[
 
 
 def decode_array(decode: Callable[[bytes], Value]) -> Callable[[bytes], Value]:
-    """The decoder for arrays. It ignores the lower bounds. It raises `InvalidBinaryRepresentationError`."""
+    """The decoder for arrays. It raises `InvalidBinaryRepresentationError`."""
 
     def decode_all(data: bytes) -> Value:
         try:
@@ -317,7 +317,7 @@ def decode_array(decode: Callable[[bytes], Value]) -> Callable[[bytes], Value]:
             if not 0 <= count <= MAX_DIMENSIONS:
                 raise InvalidBinaryRepresentationError(f"invalid number of dimensions: {count}")
             offset = _ARRAY_HEAD.size + count * _DIMENSION.size
-            sizes = [_DIMENSION.unpack_from(data, at)[0] for at in range(_ARRAY_HEAD.size, offset, _DIMENSION.size)]
+            heads = [_DIMENSION.unpack_from(data, at) for at in range(_ARRAY_HEAD.size, offset, _DIMENSION.size)]
             found: list[Any] = []
             while offset < len(data):
                 (length,) = _INT32.unpack_from(data, offset)
@@ -326,20 +326,17 @@ def decode_array(decode: Callable[[bytes], Value]) -> Callable[[bytes], Value]:
                 offset += max(length, 0)
         except error:
             raise InvalidBinaryRepresentationError("insufficient data left in message") from None
-        return _shaped(found, sizes) if offset == len(data) else _wrong_size()
+        return _shaped(found, heads) if offset == len(data) else _wrong_size()
 
     return decode_all
 
 
-def _shaped(flat: list[Any], sizes: list[int]) -> Value:
-    """Splits the elements of all dimensions into arrays of these lengths, beginning with the innermost ones."""
+def _shaped(flat: list[Any], heads: list[tuple[int, ...]]) -> Value:
+    """`heads` has the length and the lower bound of each dimension."""
+    sizes = [size for size, _ in heads]
     if any(size < 0 for size in sizes) or len(flat) != (prod(sizes) if sizes else 0):
         return _wrong_size()
-    if not flat:
-        return ()
-    for size in reversed(sizes[1:]):
-        flat = [tuple(flat[start : start + size]) for start in range(0, len(flat), size)]
-    return tuple(flat)
+    return shaped(flat, sizes, [first for _, first in heads])
 
 
 def _wrong_size() -> Value:

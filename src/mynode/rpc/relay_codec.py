@@ -70,7 +70,7 @@ from mynode.session.relay import (
 )
 from mynode.session.signals import Signal
 from mynode.sql.plan.result import TableColumns
-from mynode.values.arrays import Vector, ZeroBased
+from mynode.values.arrays import Bounded, Vector, with_bounds
 from mynode.values.documents import Json, Jsonb
 from mynode.values.packing import JSON_CODE, JSONB_CODE, pack, pack_rows, pack_value, unpack_stored, unpack_value
 from mynode.values.padding import Padded, padded_to
@@ -83,7 +83,7 @@ _EXACT: Final[Sequence[tuple[type, Callable[[Any], object], Callable[[Any], obje
     (ObjectId, attrgetter("oid", "name"), lambda parts: ObjectId(*parts)),
     (Record, attrgetter("names", "values"), lambda parts: Record(*parts)),
     (Vector, list, Vector),
-    (ZeroBased, list, ZeroBased),
+    (Bounded, lambda array: (tuple(array), array.lower), lambda parts: with_bounds(*parts)),
     (Real, float, Real),
     (Padded, lambda text: (text.width, str.__str__(text)), lambda parts: padded_to(*parts)),
 )

@@ -65,7 +65,7 @@ from mynode.session.api import (
     StatementRequest,
     TransactionStatus,
 )
-from mynode.values.arrays import MAX_DIMENSIONS
+from mynode.values.arrays import MAX_DIMENSIONS, Bounded
 from mynode.values.packing import EXTENSION_TYPES, pack, pack_each, pack_long, unpack_value
 from mynode.values.sizes import has_long_value
 
@@ -230,12 +230,12 @@ def check_parameters(rows: tuple[Any, ...], types: frozenset[type] = VALUE_TYPES
     if (longest := max(map(len, rows))) > MAX_PARAMETERS:
         raise ProtocolViolationError(f"{longest} parameters exceed the limit of {MAX_PARAMETERS}")
     kinds = set(map(type, chain.from_iterable(rows)))
-    if not kinds <= types:
+    if not kinds - {Bounded} <= types:
         raise ProtocolViolationError("a parameter is not a SQL value")
-    for value in chain.from_iterable(rows) if int in kinds or tuple in kinds else ():
+    for value in chain.from_iterable(rows) if kinds & {int, tuple, Bounded} else ():
         if type(value) is int and not _INT64_MIN <= value <= MAX_NUMBER:
             raise ProtocolViolationError("an integer parameter has more than 64 bits")
-        if type(value) is tuple:
+        if isinstance(value, tuple):
             _check_array(value, 1, types)
     return rows
 

@@ -7,7 +7,8 @@
 The text form is PostgreSQL's. An element is in double quotes if it is empty, is the word NULL, or contains a space, a
 comma, a brace, a quote or a backslash. In quotes, a backslash precedes each quote and backslash.
 
-Subscripts begin at 1, or at 0 in a `ZeroBased`. Other lower bounds, as in `[5:6]={1,2}`, are not supported.
+Subscripts begin at 1 in a plain tuple. Any other array, such as `[5:6]={1,2}`, is a `Bounded`, whose parts are plain.
+A function that builds a tuple gives it bounds with `with_bounds` or `like`.
 """
 
 from __future__ import annotations
@@ -21,11 +22,12 @@ from math import prod
 from typing import Any, Final, TypeAlias
 from uuid import UUID
 
+import msgpack
+
 from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
-    FeatureNotSupportedError,
     InvalidTextRepresentationError,
     ProgramLimitExceededError,
 )
@@ -33,11 +35,13 @@ from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.portions import contains, in_quotes, joined
 from mynode.values.records import Record
-from mynode.values.types import Value
+from mynode.values.types import MAX_INTEGER, Value
+lazy from mynode.values import packing
 
 Array: TypeAlias = tuple[Any, ...]
 
 MAX_DIMENSIONS: Final = 6
+BOUNDED_CODE: Final = 32
 MAX_ELEMENTS: Final = MAX_ARRAY_ELEMENTS
 _SHORT_NUMERIC_BYTES: Final = Decimal().__sizeof__()
 _FEW: Final = 1_000
@@ -54,23 +58,72 @@ _SIMPLE: Final = re.compile(rf"\{{(?:{_SIMPLE_ELEMENT.pattern})(?>(?:,(?:{_SIMPL
 _SIMPLE_CHARS: Final = 500_000
 _AT_ONCE: Final = 100_000
 """So many characters or elements can be checked without a pause."""
-_BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d+(?::[+-]?\d+)?\])+)\s*=\s*", re.ASCII)
-_LOWER_BOUNDS: Final = re.compile(r"\[([+-]?\d+):")
-_UPPER_BOUNDS: Final = re.compile(r"([+-]?\d{1,10})\]")
+_BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d{1,30}(?::[+-]?\d{1,30})?\]\s*){1,7})=\s*", re.ASCII)
+_BOUND: Final = re.compile(r"\[(?:([+-]?\d+):)?([+-]?\d+)")
 _FEW_ELEMENTS: Final = 256
 _NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
 
 
-class ZeroBased(tuple[Any, ...]):
-    """An array whose first element has the subscript 0, such as a `Vector` after a cast."""
+class Bounded(msgpack.ExtType):
+    """An array with elements, of which a lower bound is not 1. It equals only arrays with the same bounds.
+
+    msgpack packs every other subclass of `tuple` like a tuple, which would lose the bounds. From an `ExtType`, it takes
+    `code` and `data`. So no code that packs rows has to look for these arrays.
+
+    Attributes:
+        lower: the first subscript of each dimension.
+    """
+
+    code = BOUNDED_CODE
+    lower: tuple[int, ...]
+
+    @property
+    def data(self) -> bytes:
+        """Its packed form."""
+        return packing.pack_bounded(self)
+
+    def __eq__(self, other: object) -> bool:
+        return isinstance(other, Bounded) and self.lower == other.lower and tuple.__eq__(self, other)
+
+    def __ne__(self, other: object) -> bool:
+        return not self == other
+
+    def __hash__(self) -> int:
+        return tuple.__hash__(self)
+
+    def __reduce__(self) -> tuple[Any, ...]:
+        return with_bounds, (tuple(self), self.lower)
+
+    def __repr__(self) -> str:
+        return f"{bounds_text(self)}={tuple(self)!r}"
+
+
+class Vector(tuple[Any, ...]):
+    """A value of `int2vector` or `oidvector`. Its text is `1 2 3`, and its first subscript is 0."""
 
     __slots__ = ()
 
 
-class Vector(ZeroBased):
-    """A value of `int2vector` or `oidvector`. Its text is `1 2 3`."""
+def with_bounds(array: Array, lower: Sequence[int]) -> Array:
+    """The elements with this first subscript for each dimension. Raises `ProgramLimitExceededError`."""
+    if not array or set(lower) <= {1}:
+        return tuple(array)
+    for first, size in zip(lower, dimensions(array), strict=True):
+        if not -MAX_INTEGER - 1 <= first <= MAX_INTEGER - size:
+            raise ProgramLimitExceededError(f"array lower bound is too large: {first}")
+    bounded = tuple.__new__(Bounded, array)
+    bounded.lower = tuple(lower)
+    return bounded
 
-    __slots__ = ()
+
+def like(model: Array | None, array: Array) -> Array:
+    """The array with the lower bounds of another one, which has as many dimensions."""
+    return array if model is None or type(model) is tuple else with_bounds(array, lower_bounds(model))
+
+
+def lower_bounds(array: Array) -> tuple[int, ...]:
+    """The first subscript of each dimension."""
+    return array.lower if type(array) is Bounded else (first_number(array),) * len(dimensions(array))
 
 
 class Expanded(list[Any]):
@@ -99,8 +152,21 @@ class Expanded(list[Any]):
 
 
 def first_number(array: Array) -> int:
-    """The subscript of the first element."""
-    return 0 if isinstance(array, ZeroBased) else 1
+    """The first subscript of the first dimension."""
+    return array.lower[0] if type(array) is Bounded else 0 if type(array) is Vector else 1
+
+
+def bounds_text(array: Array) -> str:
+    """Such as `[0:2][1:5]`."""
+    pairs = zip(lower_bounds(array), dimensions(array), strict=True)
+    return "".join(f"[{first}:{first + size - 1}]" for first, size in pairs)
+
+
+def shaped(flat: Sequence[Any], sizes: Sequence[int], lower: Sequence[int]) -> Array:
+    """The array with these elements, and these lengths and first subscripts of its dimensions."""
+    for size in reversed(sizes[1:]):
+        flat = [tuple(flat[start : start + size]) for start in with_pauses(range(0, len(flat), size or 1))]
+    return with_bounds(tuple(flat), lower)
 
 
 def dimensions(array: Array) -> tuple[int, ...]:
@@ -174,7 +240,7 @@ def _shape(array: Array, depth: int) -> tuple[int, ...]:
 
 def change_elements(array: Array, change: Callable[..., Value]) -> Array:
     """The array with `change` applied to each element that is not NULL."""
-    return tuple(
+    changed = tuple(
         [
             None
             if element is None
@@ -184,16 +250,19 @@ def change_elements(array: Array, change: Callable[..., Value]) -> Array:
             for element in with_pauses(array)
         ]
     )
+    return like(array, changed)
 
 
 def nested(parts: tuple[Any, ...]) -> Array:
     """An array of arrays. All of them must have the same dimensions. Raises `ArraySubscriptError`."""
     known = [part for part in parts if part is not None]
-    if len({dimensions(part) for part in known}) > 1 or len(known) < len(parts):
+    if not any(known):
+        return ()
+    if len({(dimensions(part), lower_bounds(part)) for part in with_pauses(known)}) > 1 or len(known) < len(parts):
         raise ArraySubscriptError("multidimensional arrays must have array expressions with matching dimensions")
-    if known and len(dimensions(known[0])) >= MAX_DIMENSIONS:
+    if len(dimensions(known[0])) >= MAX_DIMENSIONS:
         raise ProgramLimitExceededError(f"number of array dimensions exceeds the maximum allowed ({MAX_DIMENSIONS})")
-    return within_limits(parts) if known and known[0] else ()
+    return with_bounds(within_limits(tuple(map(tuple, parts))), (1, *lower_bounds(parts[0])))
 
 
 # --- texts -----------------------------------------------------------------------------------------------------------
@@ -213,7 +282,8 @@ def format_array(array: Array, format_value: Callable[[Value], str]) -> str:
             return "t" if value else "f"
         return _quoted(format_value(value))
 
-    return f"{{{joined(map(shown, with_pauses(array)), ',')}}}"
+    bounds = f"{bounds_text(array)}=" if type(array) is Bounded else ""
+    return f"{bounds}{{{joined(map(shown, with_pauses(array)), ',')}}}"
 
 
 def short_array_text(array: Array) -> str | None:
@@ -254,7 +324,7 @@ def parse_array(
 ) -> Array:
     """The array with this text form. `parse_all` is a quicker way to parse many elements, and keeps None.
 
-    Raises `InvalidTextRepresentationError`, `FeatureNotSupportedError` and the errors of `parse_element`.
+    Raises `InvalidTextRepresentationError`, those of bounds, and the errors of `parse_element`.
     """
     if (texts := simple_texts(text)) is not None:
         if parse_all is not None:
@@ -265,11 +335,9 @@ def parse_array(
             return tuple(values)
         return tuple([None if each is None else parse_element(each) for each in with_pauses(texts)])
     bounds = _BOUNDS.match(text)
-    if bounds and any(int(lower) != 1 for lower in _LOWER_BOUNDS.findall(bounds.group(1))):
-        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
-    start = bounds.end() if bounds else 0
+    ranges = [_range(*each) for each in _BOUND.findall(bounds[1])] if bounds else []
     try:
-        return _within(bounds and bounds[1], _parsed(text, start, parse_element))
+        return _within(ranges, _parsed(text, bounds.end() if bounds else 0, parse_element))
     except _MalformedError as error:
         raise InvalidTextRepresentationError(f'malformed array literal: "{text[:60]}"', detail=str(error)) from None
 
@@ -278,10 +346,19 @@ class _MalformedError(Exception):
     """The text is not an array. The message says why."""
 
 
-def _within(bounds: str | None, array: Array) -> Array:
-    if bounds and tuple(map(int, _UPPER_BOUNDS.findall(bounds))) != dimensions(array):
+def _range(first: str, last: str) -> range:
+    low, high = int(first or 1), int(last)
+    if not all(-MAX_INTEGER - 1 <= each <= MAX_INTEGER for each in (low, high + (high >= low))):
+        raise ProgramLimitExceededError("array bound is out of integer range")
+    if high < low:
+        raise ArraySubscriptError("upper bound cannot be less than lower bound")
+    return range(low, high + 1)
+
+
+def _within(ranges: Sequence[range], array: Array) -> Array:
+    if ranges and tuple(map(len, ranges)) != dimensions(array):
         raise _MalformedError("Specified array dimensions do not match array contents.")
-    return array
+    return with_bounds(array, [each.start for each in ranges])
 
 
 def _parsed(text: str, start: int, parse_element: Callable[[str], Value]) -> Array:

@@ -52,7 +52,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
     NumericOutOfRangeError,
 )
-from mynode.values.arrays import ZeroBased, change_elements
+from mynode.values.arrays import Array, change_elements, like
 from mynode.values.bit_strings import number_of
 from mynode.values.citext import Citext
 from mynode.values.datetimes import (
@@ -513,9 +513,13 @@ def _between_arrays(source: SqlType, target: SqlType) -> Cast | None:
         return None
     pair = source.element.base, target.element.base
     if pair[0] is pair[1] or (source is RECORD_ARRAY and has_rows(target)):
-        return Cast(source, target, CastLevel.IMPLICIT, ZeroBased if source in VECTORS else _same)
+        return Cast(source, target, CastLevel.IMPLICIT, _same_elements if source in VECTORS else _same)
     cast = find_cast(*pair, CastLevel.EXPLICIT)
     if cast is None or (cast.convert is _needs_catalog and cast.target not in REGISTERED):
         return None
-    convert: Converter = tuple if cast.convert is _same else partial(change_elements, change=cast.convert)
+    convert: Converter = _same_elements if cast.convert is _same else partial(change_elements, change=cast.convert)
     return Cast(source, target, cast.level, convert)
+
+
+def _same_elements(array: Array) -> Array:
+    return like(array, tuple(array))

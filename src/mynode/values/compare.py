@@ -17,6 +17,7 @@ from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from mynode.base.pausing import MOST_AT_ONCE, pause_if_due, with_pauses
+from mynode.values.arrays import Bounded, like
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.embeddings.classes import Embedding
@@ -53,7 +54,9 @@ def order_key(value: Value) -> OrderKey:
     if isinstance(value, Record):
         return (0, _plain(value.values) or ArrayKey(value.values))
     if isinstance(value, tuple):
-        return (1.5, _plain(value) or ArrayKey(value))  # In another array it comes after all values, before NULL.
+        if type(value) is Bounded:
+            return (1.5, ArrayKey(tuple(value)), 1 if value.lower > (1,) * len(value.lower) else -1, value.lower)
+        return (1.5, _plain(value) or ArrayKey(value), 0)  # In another array it comes after all values, before NULL.
     return (0, value)
 
 
@@ -92,7 +95,7 @@ def order_key_for(type_: SqlType) -> Callable[[Value], OrderKey]:
 def _numbered(value: Value, type_: SqlType) -> Value:
     single = type_.element or type_
     if isinstance(value, tuple):
-        return tuple([_numbered(element, single) for element in with_pauses(value)])
+        return like(value, tuple([_numbered(element, single) for element in with_pauses(value)]))
     if isinstance(value, Record):
         return tuple(map(_numbered, value.values, [entry for _, entry in single.fields]))
     return single.labels.index(value) if single.labels and value is not None else value
@@ -246,5 +249,5 @@ def exact(value: object) -> Hashable:
         case Multirange():
             return exact(value.parts)
         case tuple():
-            return tuple(map(exact, with_pauses(value)))
+            return like(value, tuple(map(exact, with_pauses(value))))
     return value

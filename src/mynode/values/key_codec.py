@@ -44,6 +44,9 @@ A column of an index can also have a descending order, and its NULLs first or la
 
 Without the 0x01, an inverted encoding could be a prefix of another, and the two would sort in the wrong order.
 
+An array with other lower bounds than 1 ends with 0x01 or 0x03 instead, as they are less or greater than ones. Then
+follow the bounds, as an array.
+
 A CITEXT is encoded as the TEXT in lower case, and an embedding as the BYTEA of its `order`.
 An infinite value has only zeros or only ones after its tag. A DATE before the year 1 sorts just above `-infinity`: it
 is that key, 0xFF, and its day + 2**31 in 4 bytes.
@@ -66,6 +69,7 @@ from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
+from mynode.values.arrays import Bounded
 from mynode.values.citext import Citext
 from mynode.values.datetimes import (
     MICROSECOND,
@@ -245,6 +249,11 @@ def _encode_interval(value: Interval) -> bytes:
     return _TAGGED_INTERVAL.pack(INTERVAL_TAG, value.days + _OFFSET_32, of_day)
 
 
+def _encode_bounded(value: Bounded) -> bytes:
+    end = _ARRAY_END + (1 if value.lower > (1,) * len(value.lower) else -1)
+    return _ARRAY + encode_key(value) + bytes((end,)) + encode_value(value.lower)
+
+
 def _encode_float(value: float) -> bytes:
     if value != value:
         value = math.nan
@@ -286,6 +295,7 @@ _ENCODERS: Final = _Encoders(
         Record: lambda value: encode_value(value.values),
         Range: lambda value: bytes((RANGE_TAG,)) + (value.low + value.high or b"\0"),
         Multirange: lambda value: bytes((MULTIRANGE_TAG,)) + encode_key(value.parts) + bytes((_ARRAY_END,)),
+        Bounded: _encode_bounded,
         tuple: lambda value: _ARRAY + encode_key(value) + bytes((_ARRAY_END,)),
     }
 )

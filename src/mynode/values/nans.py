@@ -8,11 +8,12 @@ from operator import ne
 from typing import Any, Final
 
 from mynode.base.pausing import pause_if_due, with_pauses
+from mynode.values.arrays import Bounded, like
 from mynode.values.numeric import NAN
 from mynode.values.records import Record
 from mynode.values.types import Value
 
-NESTED: Final = frozenset((tuple, list, Record))
+NESTED: Final = frozenset((tuple, list, Record, Bounded))
 """The types whose values equal themselves even if they contain NaN, but not their copies."""
 
 
@@ -26,6 +27,8 @@ def canonical(value: Value) -> Value:
 def _canonical_parts(value: Any) -> Value:
     if type(value) is Record:
         return Record(value.names, tuple(map(canonical, value.values)))
+    if type(value) is Bounded:
+        return like(value, tuple(map(canonical, with_pauses(value))))
     parts: Value = type(value)(map(canonical, with_pauses(value)))
     return parts
 

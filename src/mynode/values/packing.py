@@ -17,6 +17,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 11   | INET        | the length of the prefix, 1 byte; the address, 4 or 16 bytes                |
 | 30   | range       | a msgpack array: both bounds and its brackets; empty for the empty range    |
 | 31   | multirange  | a msgpack array with such an array for each range                           |
+| 32   | array       | if a lower bound is not 1: a msgpack array of the bounds and the plain array |
 | 20   | CITEXT      | its text in UTF-8                                                           |
 | 21   | collated    | the rules of its collation, a NUL, and its text in UTF-8                    |
 | 22   | pg_lsn, ltree | `L` or `T`, and its text in UTF-8                                         |
@@ -56,6 +57,7 @@ from mynode.base.limits import LONG_BYTES, MAX_COLUMNS, MIB
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import DatetimeOverflowError, PrerequisiteStateError
 from mynode.base.versions import OLDER_MEMBERS
+from mynode.values.arrays import BOUNDED_CODE, Array, Bounded, even, with_bounds
 from mynode.values.citext import Citext, Collated
 from mynode.values.datetimes import (
     EPOCH,
@@ -207,6 +209,28 @@ def _check_year(value: date) -> None:
         raise PrerequisiteStateError("years before 1 and after 9999 cannot be used until all nodes are upgraded")
 
 
+def pack_bounded(array: Bounded) -> bytes:
+    """The data of such an extension value."""
+    if OLDER_MEMBERS.get()(()):
+        raise PrerequisiteStateError("array lower bounds other than 1 cannot be used until all nodes are upgraded")
+    return pack((array.lower, tuple(array)))
+
+
+def _unpack_bounded(data: bytes) -> Array:
+    def element(code: int, packed: bytes) -> Value:
+        if code == BOUNDED_CODE:
+            raise ValueError("only a whole array has bounds")
+        return unpack_value(code, packed)
+
+    try:
+        lower, array = msgpack.unpackb(data, ext_hook=element, use_list=False)
+        if type(array) is tuple and set(map(type, lower)) == {int}:
+            return with_bounds(even(array), lower)
+    except (MyNodeError, TypeError) as error:
+        raise ValueError("invalid array with bounds") from error
+    raise ValueError("invalid array with bounds")
+
+
 def _range_fields(value: Range) -> tuple[Value, ...]:
     return value.lower, value.upper, brackets_of(value)
 
@@ -263,7 +287,7 @@ def pack_long(item: object) -> bytes:
 
 def _write_long(buffer: BytesIO, item: object) -> None:
     long = item.text if isinstance(item, Json) else item
-    if isinstance(item, (tuple, list)) and len(item) <= MAX_COLUMNS:
+    if isinstance(item, (tuple, list)) and len(item) <= MAX_COLUMNS and type(item) is not Bounded:
         buffer.write(msgpack.Packer().pack_array_header(len(item)))
         for each in item:
             _write_long(buffer, each)
@@ -319,6 +343,8 @@ def unpack_value(code: int, data: bytes) -> Value:
         return (Jsonb if code == JSONB_CODE else Json)(data.decode())
     if code in (RANGE_CODE, MULTIRANGE_CODE):
         return _unpack_ranges(code, data)
+    if code == BOUNDED_CODE:
+        return _unpack_bounded(data)
     if code == CITEXT_CODE and b"\0" not in data:
         return Citext.of(data.decode())
     if code == SORTED_TEXT_CODE:

@@ -1001,7 +1001,7 @@ def _python_type(value: Value) -> type:
         return WideInteger
     if isinstance(value, str):  # also a `padding.Padded`
         return str
-    return _class_of_arrays(_type_of_elements(value)) if type(value) is tuple else type(value)
+    return _class_of_arrays(_type_of_elements(value)) if isinstance(value, tuple) else type(value)
 
 
 _WIDER: Final[tuple[tuple[type, set[type]], ...]] = (

@@ -7,7 +7,7 @@ from functools import partial
 from itertools import takewhile
 from typing import TYPE_CHECKING, TypeAlias
 
-from mynode.base.sql_errors import DatatypeMismatchError, FeatureNotSupportedError, UndefinedColumnError
+from mynode.base.sql_errors import DatatypeMismatchError, UndefinedColumnError
 from mynode.sql.binding.documents import changed_part
 from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.functions.arrays import subscript, with_element_at, with_slice
@@ -68,12 +68,10 @@ class PartBinder:
         return self._binder.of_type(node, INTEGER, "a subscript", CastLevel.ASSIGNMENT)
 
     def _with_slice(self, whole: Expression, value: Expression, parts: Sequence[ast.ArrayPart]) -> Expression:
-        if len(parts) > 1:
-            raise FeatureNotSupportedError(
-                "assignment to a slice with several dimensions is not supported", position=self._name.position
-            )
-        bounds = [self._subscript(bound) for bound in (parts[0].low, parts[0].high) if bound is not None]
-        change = partial(with_slice, has_low=parts[0].low is not None)
+        first = ast.IntegerLiteral(1, self._name.position)
+        ends = [end for part in parts for end in ((part.low, part.high) if part.is_slice else (first, part.low))]
+        bounds = [self._subscript(end) for end in ends if end is not None]
+        change = partial(with_slice, written=[end is not None for end in ends])
         parameters = (whole.type, whole.type, *(INTEGER,) * len(bounds))
         function = Function("array_set_slice", parameters, whole.type, change, strict=False, nullable=True)
         return Call(function, (whole, value, *bounds))

@@ -1,6 +1,6 @@
 """Operators and functions for arrays. Most of them exist once for each element type.
 
-Functions that do not look at the elements exist once, for `ANY_ARRAY`. Subscripts begin at 1 (`values.arrays`).
+Functions that do not look at the elements exist once, for `ANY_ARRAY`.
 """
 
 from __future__ import annotations
@@ -11,7 +11,7 @@ from dataclasses import replace
 from functools import lru_cache, partial
 from heapq import merge
 from math import prod
-from operator import add, eq, ge, gt, itemgetter, le, lt, ne
+from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
 from uuid import UUID
 
@@ -33,12 +33,16 @@ from mynode.values.arrays import (
     MAX_DIMENSIONS,
     MAX_ELEMENTS,
     Array,
-    ZeroBased,
+    bounds_text,
     dimensions,
     elements,
     first_number,
     grown,
+    like,
+    lower_bounds,
     nested,
+    shaped,
+    with_bounds,
     within_limits,
 )
 from mynode.values.compare import has_labels, order_key, order_key_for
@@ -74,12 +78,12 @@ def array_maker(array: SqlType, *, of_arrays: bool) -> Function:
 
 def append(array: Array | None, value: Value) -> Array:
     _check_one_dimension(array)
-    return grown(add(array or (), (value,)), value)
+    return like(array, grown(add(array or (), (value,)), value))
 
 
 def prepend(value: Value, array: Array | None) -> Array:
     _check_one_dimension(array)
-    return grown(add((value,), array or ()), value)
+    return like(array, grown(add((value,), array or ()), value))
 
 
 def _check_one_dimension(array: Array | None) -> None:
@@ -91,22 +95,29 @@ def concatenate(left: Array | None, right: Array | None) -> Array | None:
     """`left || right`. An array with one dimension less becomes an element of the other one."""
     if not left or not right:
         return right if left is None or (not left and right is not None) else left
-    left_sizes, right_sizes = dimensions(left), dimensions(right)
+    if not isinstance(left[0], tuple) and not isinstance(right[0], tuple):
+        return like(left, within_limits((*left, *right)))
+    left_sizes, right_sizes = _subscripts_of(left), _subscripts_of(right)
     if left_sizes[1:] == right_sizes[1:]:
-        return within_limits((*left, *right))
+        return like(left, within_limits((*left, *right)))
     if left_sizes[1:] == right_sizes:
-        return within_limits((*left, right))
+        return like(left, within_limits((*left, tuple(right))))
     if left_sizes == right_sizes[1:]:
-        return within_limits((left, *right))
+        return like(right, within_limits((tuple(left), *right)))
     raise ArraySubscriptError("cannot concatenate incompatible arrays")
+
+
+def _subscripts_of(array: Array) -> list[range]:
+    """Those of each dimension."""
+    return [range(first, first + size) for first, size in zip(lower_bounds(array), dimensions(array), strict=True)]
 
 
 def remove(array: Array, value: Value) -> Array:
     _check_one_dimension(array)
     if value is None or type(value) in (int, str, UUID):
-        return tuple([element for element in with_pauses(array) if element != value])
+        return like(array, tuple([element for element in with_pauses(array) if element != value]))
     key = order_key(value)
-    return tuple([element for element in with_pauses(array) if order_key(element) != key])
+    return like(array, tuple([element for element in with_pauses(array) if order_key(element) != key]))
 
 
 def replace_elements(array: Array, old: Value, new: Value) -> Array:
@@ -120,7 +131,7 @@ def replace_elements(array: Array, old: Value, new: Value) -> Array:
             ]
         )
 
-    return within_limits(changed(array))
+    return like(array, within_limits(changed(array)))
 
 
 # --- looking inside --------------------------------------------------------------------------------------------------
@@ -129,87 +140,108 @@ def replace_elements(array: Array, old: Value, new: Value) -> Array:
 def element_at(array: Array, *subscripts: int) -> Value:
     """The element with these subscripts; NULL if there is none."""
     part: Value = array
+    if type(array) is not tuple:
+        lower = lower_bounds(array)
+        if len(lower) != len(subscripts):
+            return None
+        subscripts = tuple([subscript + 1 - first for subscript, first in zip(subscripts, lower, strict=True)])
     for subscript in subscripts:
-        if not isinstance(part, tuple):
+        if not isinstance(part, tuple) or not 0 < subscript <= len(part):
             return None
-        ordinal = subscript - first_number(part)
-        if not 0 <= ordinal < len(part):
-            return None
-        part = part[ordinal]
+        part = part[subscript - 1]
     return None if isinstance(part, tuple) else part
 
 
 def _element(array: Array, subscript: int) -> Value:
     """`element_at` for one subscript."""
-    ordinal = subscript if isinstance(array, ZeroBased) else subscript - 1
+    ordinal = subscript - (1 if type(array) is tuple else first_number(array))
     return found if 0 <= ordinal < len(array) and not isinstance(found := array[ordinal], tuple) else None
 
 
 def with_element(array: Array | None, value: Value, subscript: int | None) -> Array:
-    """The array after `array[subscript] = value`. It grows if necessary, with NULLs in the gap."""
-    _check_one_dimension(array)
+    """The array after `array[subscript] = value`. It grows at either end if necessary, with NULLs in the gap."""
     if subscript is None:
         raise NullValueNotAllowedError("array subscript in assignment must not be null")
-    if subscript < 1 or (subscript > 1 and not array):
-        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
-    if subscript > MAX_ELEMENTS:
-        raise ProgramLimitExceededError("array size exceeds the maximum allowed")
-    old = array or ()
-    if subscript == len(old) + 1:
-        return append(old, value)
-    changed = [*old, *(None,) * (subscript - len(old))]
-    changed[subscript - 1] = value
-    return grown(tuple(changed), value, subscript)
+    if not array or isinstance(array[0], tuple) or not 0 <= (ordinal := subscript - first_number(array)) <= len(array):
+        return _with_part(array, [value], [range(subscript, subscript + 1)], is_element=True)
+    if ordinal == len(array):
+        return append(array, value)
+    changed = list(array)
+    changed[ordinal] = value
+    return like(array, grown(tuple(changed), value, ordinal + 1))
 
 
 def with_element_at(array: Array | None, value: Value, *subscripts: int | None) -> Array:
-    """The array after `array[i][j]… = value`. An array with several dimensions cannot grow."""
+    """The array after `array[i][j]… = value`."""
     if len(subscripts) == 1:
         return with_element(array, value, subscripts[0])
-    first, *rest = subscripts
-    if first is None or None in rest:
-        raise NullValueNotAllowedError("array subscript in assignment must not be null")
-    if not array:
-        return with_element(None, with_element_at(None, value, *rest), first)
-    sizes = dimensions(array)
-    if len(sizes) != len(subscripts):
-        raise ArraySubscriptError("wrong number of array subscripts")
-    if not all(1 <= (number or 0) <= size for number, size in zip(subscripts, sizes, strict=True)):
-        raise ArraySubscriptError("array subscript out of range")
-    return (*array[: first - 1], with_element_at(array[first - 1], value, *rest), *array[first:])
+    return _with_part(array, [value], [range(each, each + 1) for each in _known(subscripts)], is_element=True)
 
 
-def with_slice(array: Array | None, values: Array | None, *bounds: int | None, has_low: bool) -> Array | None:
-    """The array after `array[low:high] = values`. `bounds` are those that are written. It grows if necessary."""
-    if None in bounds:
-        raise NullValueNotAllowedError("array subscript in assignment must not be null")
+def with_slice(array: Array | None, values: Array | None, *bounds: int | None, written: Sequence[bool]) -> Array | None:
+    """The array after `array[i:j][k:l]… = values`. `written` says for each bound whether it is among `bounds`."""
+    given = iter(_known(bounds))
     if values is None:
         return array
-    _check_one_dimension(array)
-    _check_one_dimension(values)
-    if not array and len(bounds) < 2:
+    if not array and not all(written):
         raise ArraySubscriptError("array slice subscript must provide both boundaries")
-    low = bounds[0] or 0 if has_low else 1
-    high = bounds[-1] or 0 if len(bounds) > has_low else len(array or ())
-    if high < low:
+    own = [end for each in _subscripts_of(array or ()) for end in (each[0], each[-1])]
+    if array and len(own) < len(written):
+        raise ArraySubscriptError("wrong number of array subscripts")
+    ends = [next(given) if is_written else own[at] for at, is_written in enumerate(written)] + own[len(written) :]
+    part = [range(low, high + 1) for low, high in zip(ends[::2], ends[1::2], strict=True)]
+    if array and not all(part):
         raise ArraySubscriptError("upper bound cannot be less than lower bound")
-    if len(values) <= high - low:
+    return _with_part(array, list(elements(values)), part)
+
+
+def _known(subscripts: Sequence[int | None]) -> list[int]:
+    if None in subscripts:
+        raise NullValueNotAllowedError("array subscript in assignment must not be null")
+    return [each or 0 for each in subscripts]
+
+
+def _with_part(array: Array | None, values: list[Value], part: Sequence[range], *, is_element: bool = False) -> Array:
+    """The array with the first of these values in a box of subscripts. Only one with a single dimension can grow."""
+    whole = _subscripts_of(array) if array else [range(each.start, each.start) for each in part]
+    if len(whole) != len(part):
+        raise ArraySubscriptError("wrong number of array subscripts")
+    new = [range(min(a.start, b.start), max(a.stop, b.stop)) for a, b in zip(whole, part, strict=True)]
+    if array and len(whole) > 1 and new != whole:
+        raise ArraySubscriptError("array subscript out of range")
+    if len(new) > MAX_DIMENSIONS or prod(map(len, new)) > MAX_ELEMENTS:
+        raise ProgramLimitExceededError("array size exceeds the maximum allowed")
+    if len(values) < prod(map(len, part)):
         raise ArraySubscriptError("source array too small")
-    before = with_element(array, None, low)
-    return within_limits((*before[: low - 1], *values[: high - low + 1], *before[high:]))
+    if not array:
+        filled = shaped(values[: prod(map(len, part))], list(map(len, part)), [each.start for each in part])
+        return within_limits(filled)
+    padded = (None,) * (whole[0].start - new[0].start) + array + (None,) * (new[0].stop - whole[0].stop)
+    offsets = [range(each.start - old.start, each.stop - old.start) for each, old in zip(part, new, strict=True)]
+    changed = _replaced(padded, iter(values), offsets)
+    changed = grown(changed, values[0], offsets[0].stop) if is_element and new == whole else within_limits(changed)
+    return with_bounds(changed, [each.start for each in new])
+
+
+def _replaced(array: Array, values: Iterator[Value], offsets: Sequence[range]) -> Array:
+    first, *rest = offsets
+    new = [_replaced(array[at], values, rest) if rest else next(values) for at in with_pauses(first)]
+    return (*array[: first.start], *new, *array[first.stop :])
 
 
 def slice_of(array: Array, *bounds: int) -> Array:
     """The part within these bounds: the first and the last subscript for each of the first dimensions."""
-    if not bounds or not array:
-        return array
-    if not isinstance(array, tuple):
+    lower = lower_bounds(array)
+    if len(bounds) > 2 * len(lower):
         return ()
-    first, (low, high) = first_number(array), bounds[:2]
-    slice_ = array[max(low - first, 0) : max(high - first + 1, 0)]
-    if len(bounds) > 2:
-        slice_ = tuple([slice_of(part, *bounds[2:]) for part in slice_])
-    return () if slice_ and slice_[0] == () else tuple(slice_)
+    return _cut(array, [bound - lower[at // 2] for at, bound in enumerate(bounds)])
+
+
+def _cut(array: Array, offsets: Sequence[int]) -> Array:
+    part = array[max(offsets[0], 0) : max(offsets[1] + 1, 0)]
+    if len(offsets) > 2:
+        part = tuple([_cut(each, offsets[2:]) for each in with_pauses(part)])
+    return () if part and part[0] == () else part
 
 
 def length(array: Array, dimension: int) -> int | None:
@@ -218,12 +250,12 @@ def length(array: Array, dimension: int) -> int | None:
 
 
 def lower(array: Array, dimension: int) -> int | None:
-    return None if length(array, dimension) is None else first_number(array)
+    return None if length(array, dimension) is None else lower_bounds(array)[dimension - 1]
 
 
 def upper(array: Array, dimension: int) -> int | None:
     size = length(array, dimension)
-    return None if size is None else size + first_number(array) - 1
+    return None if size is None else size + lower_bounds(array)[dimension - 1] - 1
 
 
 def _cardinality(array: Array) -> int:
@@ -234,7 +266,7 @@ READ_IN_PLACE: Final[tuple[Implementation, ...]] = (_element, length, lower, upp
 """They accept an `Expanded` array, and their time does not depend on its length."""
 
 
-def position(array: Array | None, value: Value, start: int | None = 1) -> int | None:
+def position(array: Array | None, value: Value, start: int | None = -(2**31)) -> int | None:
     """The subscript of the first equal element from `start` on."""
     if array is None:
         return None
@@ -288,7 +320,7 @@ def sorted_array(
     runs = [in_order(range(len(keys))[start : start + _SEARCHED_AT_ONCE]) for start in starts]
     order = with_pauses(merge(*runs, key=keys.__getitem__, reverse=descending))
     nulls, found = (None,) * (len(array) - len(items)), tuple(map(items.__getitem__, order))
-    return nulls + found if (descending if nulls_first is None else nulls_first) else found + nulls
+    return like(array, nulls + found if (descending if nulls_first is None else nulls_first) else found + nulls)
 
 
 def _bucket(key: Callable[[Value], Any], value: Value, thresholds: Array) -> int:
@@ -344,21 +376,21 @@ def filled(value: Value, sizes: Array | None, *bounds: Array | None) -> Array:
         raise NullValueNotAllowedError("dimension values cannot be null")
     if bounds and len(bounds[0] or ()) != len(sizes):
         raise ArraySubscriptError("wrong number of array subscripts")
-    if bounds and set(bounds[0] or ()) - {1}:
-        raise FeatureNotSupportedError("array lower bounds other than 1 are not supported")
     if len(sizes) > MAX_DIMENSIONS or prod(max(size, 1) for size in sizes) > MAX_ELEMENTS:
         raise ProgramLimitExceededError("array size exceeds the maximum allowed")
     filled: Value = value
     for size in reversed(sizes):
         filled = (filled,) * size
-    return within_limits(filled) if isinstance(filled, tuple) and min(sizes, default=0) > 0 else ()
+    if not isinstance(filled, tuple) or min(sizes, default=0) <= 0:
+        return ()
+    return with_bounds(within_limits(filled), bounds[0] or () if bounds else ())
 
 
 # --- rows ------------------------------------------------------------------------------------------------------------
 
 
 def subscripts(array: Array, dimension: int, reverse: bool = False) -> Iterable[int]:
-    first = first_number(array)
+    first = lower(array, dimension) or 0
     numbers = range(first, first + (length(array, dimension) or 0))
     return reversed(numbers) if reverse else numbers
 
@@ -413,7 +445,7 @@ def _of(array: SqlType, element: SqlType) -> Iterator[Function]:
     yield returning("unnest", (array,), (("unnest", element),), elements)
     yield returning("_pg_expandarray", (array,), (("x", element), ("n", INTEGER)), numbered)
     yield Function("trim_array", (array, INTEGER), array, trimmed)
-    yield Function("array_reverse", (array,), array, itemgetter(slice(None, None, -1)))
+    yield Function("array_reverse", (array,), array, lambda whole: like(whole, whole[::-1]))
     yield Function("array_shuffle", (array,), array, sample, takes_context=True, volatile=True)
     yield Function("array_sample", (array, INTEGER), array, sample, takes_context=True, volatile=True)
     for count in (1, 2):
@@ -470,15 +502,7 @@ ARRAY_FUNCTIONS: Final = (
     ),
     Function("cardinality", (ANY_ARRAY,), INTEGER, _cardinality),
     Function("array_ndims", (ANY_ARRAY,), INTEGER, lambda array: len(dimensions(array)) or None, nullable=True),
-    Function(
-        "array_dims",
-        (ANY_ARRAY,),
-        TEXT,
-        lambda array: (
-            "".join(f"[{first_number(array)}:{size + first_number(array) - 1}]" for size in dimensions(array)) or None
-        ),
-        nullable=True,
-    ),
+    Function("array_dims", (ANY_ARRAY,), TEXT, lambda array: bounds_text(array) or None, nullable=True),
     *(
         Function(name, types, result, run, strict=False, nullable=True)
         for name, types, result, run in (

@@ -13,7 +13,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import DatetimeOverflowError, InvalidParameterValueError
 from mynode.sql.functions.date_arithmetic import plus
 from mynode.sql.functions.function import Function
-from mynode.values.arrays import Array
+from mynode.values.arrays import Array, lower_bounds, with_bounds
 from mynode.values.datetimes import EPOCH_UTC, microseconds_of, shifted
 from mynode.values.infinite_times import Infinite
 from mynode.values.intervals import Interval
@@ -53,13 +53,14 @@ def _normal(context: _Context, mean: float = 0.0, deviation: float = 1.0) -> flo
 
 def sample(context: _Context, array: Array, count: int | None = None) -> Array:
     """So many items of the array's first dimension, or all of them, in random order."""
+    lower = lower_bounds(array) if count is None else (1, *lower_bounds(array)[1:])
     items, count = list(array), len(array) if count is None else count
     if not 0 <= count <= len(items):
         raise InvalidParameterValueError(f"sample size must be between 0 and {len(items)}")
     for at in with_pauses(range(count)):
         other = context.random.randrange(at, len(items))
         items[at], items[other] = items[other], items[at]
-    return tuple(items[:count])
+    return with_bounds(tuple(items[:count]), lower)
 
 
 def random_uuid(context: _Context) -> uuid.UUID:

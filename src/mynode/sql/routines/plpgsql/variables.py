@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
+from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final
 
 from mynode.base.errors import MyNodeError
@@ -13,7 +14,7 @@ from mynode.base.sql_errors import DatatypeMismatchError, NullValueNotAllowedErr
 from mynode.relation.routines import Routine
 from mynode.sql.binding.names import use_types
 from mynode.sql.execution.spool import Spool
-from mynode.sql.functions.arrays import append, with_element
+from mynode.sql.functions.arrays import append, element_at, with_element, with_element_at
 from mynode.sql.functions.json_path_changes import assigning
 from mynode.sql.routines.data_types import (
     TRIGGER,
@@ -30,7 +31,7 @@ from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import extra_checks, nodes
 from mynode.sql.routines.segments import Rest, Suspension
 from mynode.sql.syntax import ast
-from mynode.values.arrays import Array, Expanded, even, first_number
+from mynode.values.arrays import Array, Expanded
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.records import Record
 from mynode.values.types import (
@@ -323,17 +324,15 @@ class BodyFrame(Frame):
             return assign(old, _AS_JSONB.convert(value, type_, self.context), *path)
         if whole.declared.element is None:
             raise DatatypeMismatchError(f"cannot subscript type {whole.type} because it does not support subscripting")
-        subscript = AS_INTEGER.convert(*self.evaluate(step), self.context)
-        if not isinstance(subscript, int):
+        leading = [each for each in takewhile(lambda each: isinstance(each, Sql), steps) if isinstance(each, Sql)]
+        subscripts = [AS_INTEGER.convert(*self.evaluate(each), self.context) for each in leading]
+        known = [each for each in subscripts if isinstance(each, int)]
+        if len(known) < len(subscripts):
             raise NullValueNotAllowedError("array subscript in assignment must not be null")
         array = old if isinstance(old, tuple) else ()
-        offset = subscript - first_number(array)
-        before = array[offset] if 0 <= offset < len(array) else None
-        if rest and isinstance(rest[0], Sql) and isinstance(before, tuple):
-            inner = self._with_part(before, whole, name, rest, value, type_)
-            return even((*array[:offset], inner, *array[offset + 1 :]))
-        element = kept_type(whole.declared.element, self.context)
-        changed = with_element(array, self._with_part(before, element, name, rest, value, type_), subscript)
+        element, rest = kept_type(whole.declared.element, self.context), steps[len(known) :]
+        new = self._with_part(element_at(array, *known), element, name, rest, value, type_)
+        changed = with_element_at(array, new, *known)
         return changed if whole.domain is None else whole.convert(changed, whole.type, self.context)
 
     def assign_row(
