@@ -13,8 +13,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
+from decimal import Decimal
 from itertools import compress
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
@@ -31,10 +32,27 @@ from mynode.relation.rows import TableRows, values_at
 from mynode.relation.schema import ForeignKey, Table
 from mynode.values.nans import canonical
 from mynode.values.text import parse_text
-from mynode.values.types import Row, SqlType, Value, holds_nan, holds_the_same, uncollated
+from mynode.values.types import (
+    FLOAT,
+    INTEGER,
+    INTEGERS,
+    NUMERIC,
+    SMALLINT,
+    Row,
+    SqlType,
+    Value,
+    holds_nan,
+    holds_the_same,
+    uncollated,
+)
 lazy from mynode.relation import interval_index
 
 _AHEAD: Final = 16
+_WIDENINGS: Final[Mapping[tuple[SqlType, SqlType], Callable[[Any], Value]]] = {
+    **{(each, NUMERIC): Decimal for each in INTEGERS},
+    **{(each, FLOAT): float for each in (SMALLINT, INTEGER)},
+}
+"""For a referring and a referenced type: the cast, which loses nothing. The way back only narrows a search."""
 IS_REPLICA: Final = ContextVar("whether the session acts as a replica", default=False)
 """`session_replication_role = replica`: foreign keys and ordinary triggers are off, as for loading data."""
 
@@ -71,23 +89,30 @@ def _picker(table: Table, ordinals: Sequence[int]) -> Callable[[Row], Row]:
 
 def can_refer(child: SqlType, parent: SqlType) -> bool:
     """Whether a column of this type can refer to one of that type. Both must agree on which values are equal."""
+    if (child.base, parent.base) in _WIDENINGS:
+        return True
     if all(each.collation is None or each.collation.is_deterministic for each in (child, parent)):
         return holds_the_same(uncollated(child), uncollated(parent))
     return holds_the_same(child, parent)
 
 
-def _recoder(sources: Sequence[SqlType], targets: Sequence[SqlType]) -> Callable[[Row], Row] | None:
-    """Converts between texts with different deterministic collations. None if both have the same form."""
-    types = [
-        new if old is not new and (old.is_keyed or new.is_keyed) else None
-        for old, new in zip(sources, targets, strict=False)
-    ]
-    if not any(types):
+def recoder(sources: Sequence[SqlType], targets: Sequence[SqlType]) -> Callable[[Row], Row] | None:
+    """Converts the values at one end of a foreign key to those at the other. None if both have the same form."""
+    changes = [_change(old.base, new.base) for old, new in zip(sources, targets, strict=False)]
+    if not any(changes):
         return None
     return lambda values: tuple(
-        value if value is None or type_ is None else parse_text(str(value), type_)
-        for value, type_ in zip(values, types, strict=True)
+        value if value is None or change is None else change(value)
+        for value, change in zip(values, changes, strict=True)
     )
+
+
+def _change(old: SqlType, new: SqlType) -> Callable[[Any], Value] | None:
+    if (new, old) in _WIDENINGS:
+        return lambda number: int(number) if number == number and -(2**63) <= number < 2**63 else None
+    if old is not new and (old.is_keyed or new.is_keyed):  # texts with different deterministic collations
+        return lambda text: parse_text(str(text), new)
+    return _WIDENINGS.get((old, new))
 
 
 class Reference:
@@ -113,8 +138,8 @@ class Reference:
         self._in_child = _picker(child.table, self.child_columns)
         own = [child.table.columns[ordinal].type.base for ordinal in self.child_columns]
         others = [parent.table.columns[ordinal].type.base for ordinal in self.parent_columns]
-        self._as_in_child = _recoder(others, own)
-        if (as_in_parent := _recoder(own, others)) is not None:
+        self._as_in_child = recoder(others, own)
+        if (as_in_parent := recoder(own, others)) is not None:
             pick = self._in_child
             self._in_child = lambda row: as_in_parent(pick(row))
         self._in_parent = _picker(parent.table, self.parent_columns)

@@ -35,6 +35,7 @@ from mynode.mvcc.row_versions import NEW, noted_origin
 from mynode.mvcc.writeset import Write, WriteSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import row_prefix
+from mynode.relation.references import recoder
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.values.key_codec import encode_value
@@ -76,6 +77,7 @@ class _Link(NamedTuple):
     child_columns: Sequence[int]
     parent: TableRows
     parent_columns: Sequence[int]
+    as_in_parent: Callable[[Row], Row] | None
 
 
 def lineage(table: Table, catalog: Catalog) -> list[Table]:
@@ -104,7 +106,9 @@ def _links(tables: Sequence[TableRows], catalog: Catalog) -> Iterator[_Link]:
             for parent in parents.get(key.table, ()):
                 name = row_prefix(catalog.tables[key.table].id) + "\0".join((*key.referenced, "")).encode()
                 ordinals = [at for each in key.referenced if (at := parent.table.ordinal_of(each)) is not None]
-                yield _Link(name, child, key.columns, parent, ordinals)
+                own = [child.table.columns[at].type for at in key.columns]
+                recode = recoder(own, [parent.table.columns[at].type for at in ordinals])
+                yield _Link(name, child, key.columns, parent, ordinals, recode)
 
 
 def _parents_first(tables: Sequence[TableRows], links: Iterable[_Link]) -> Sequence[TableRows]:
@@ -117,9 +121,19 @@ def _parents_first(tables: Sequence[TableRows], links: Iterable[_Link]) -> Seque
         return tables
 
 
-def _values(link: _Link, row: Row, ordinals: Sequence[int]) -> bytes | None:
+def _of_parent(link: _Link, record: bytes) -> bytes | None:
+    row = link.parent.decode(record)
+    return _noted(link, tuple([row[ordinal] for ordinal in link.parent_columns]))
+
+
+def _of_child(link: _Link, record: bytes) -> bytes | None:
+    row = link.child.decode(record)
+    values = tuple([row[ordinal] for ordinal in link.child_columns])
+    return _noted(link, values if link.as_in_parent is None else link.as_in_parent(values))
+
+
+def _noted(link: _Link, values: Row) -> bytes | None:
     """The key under which the parent with these values is noted; None if one of them is NULL."""
-    values = [row[ordinal] for ordinal in ordinals]
     return None if None in values else link.name + b"".join(map(encode_value, values))
 
 
@@ -260,13 +274,11 @@ class _Order:
             for key, new in self._written(link.parent.low):
                 if (new is None or self._moved) and (old := self._change(key + _LEAVES).old):
                     deleted.add(link.name)
-                    if values := _values(link, link.parent.decode(old), link.parent_columns):
+                    if values := _of_parent(link, old):
                         parents.put(values, key + _LEAVES)
         for link in _for_each_child(link for link in links if link.name in deleted):
             for key, _ in self._written(link.child.low):
-                values = (old := self._writes.replaced(key)) and _values(
-                    link, link.child.decode(old), link.child_columns
-                )
+                values = (old := self._writes.replaced(key)) and _of_child(link, old)
                 if values and (parent := _value(parents.find(values))):
                     self._wait(parent, self._leaver(key), _SHOULD)
 
@@ -274,13 +286,13 @@ class _Order:
         parents = self._new_map()
         for link in links:
             for key, new in self._written(link.parent.low):
-                if values := new and _values(link, link.parent.decode(new), link.parent_columns):
+                if values := new and _of_parent(link, new):
                     old = self._change(key + _ARRIVES).old
-                    if old is None or values != _values(link, link.parent.decode(old), link.parent_columns):
+                    if old is None or values != _of_parent(link, old):
                         parents.put(values, key + _ARRIVES)
         for link in _for_each_child(links) if parents else ():
             for key, new in self._written(link.child.low):
-                values = new and _values(link, link.child.decode(new), link.child_columns)
+                values = new and _of_child(link, new)
                 if values and (parent := _value(parents.find(values))):
                     self._wait(key + _ARRIVES, parent, _SHOULD)
 
