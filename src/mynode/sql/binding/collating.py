@@ -15,7 +15,7 @@ lazy from mynode.sql.collations import api as collations
 
 SORT_KEY: Final = "sort_key"
 """The name of the functions that give texts their sort keys."""
-_VARIANT: Final = re.compile(r"_(?:ascii|full|(?:[a-z]{2}_)?icu|sorted|turkish)\b")
+_VARIANT: Final = re.compile(r"_(?:ascii|collated|full|(?:[a-z]{2}_)?icu|sorted|turkish)\b")
 
 
 def without_variant(name: str) -> str:

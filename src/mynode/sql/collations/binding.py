@@ -18,7 +18,7 @@ from mynode.base.sql_errors import (
 from mynode.sql.binding.derivation import CONFLICT, as_implicit_type, implicit, own_collation
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.whole_types import collation_of, declared, whole_type
-from mynode.sql.collations import letters, orders
+from mynode.sql.collations import letters, orders, patterns
 from mynode.sql.collations.keys import agreed, as_char, is_text, keyed_type, plain, settled, with_keys
 from mynode.sql.collations.objects import current, named, shown_name, with_oid
 from mynode.sql.collations.orders import decided
@@ -37,9 +37,6 @@ _OF_ELEMENTS: Final = frozenset(
 """These look for equal elements in arrays."""
 _SEARCHES: Final = frozenset(
     [
-        "like",
-        "~~",
-        "!~~",
         "position",
         "replace",
         "split_part",
@@ -136,8 +133,10 @@ def function_for(function: Function, operands: Sequence[Expression], position: i
         return letters.with_cases(function, _for_searches(decided(collation, position, "ILIKE")))
     if _is_regular(function) and _has_only_ascii(collation, position):
         return letters.with_ascii_pattern(function)
+    if name in patterns.OPERATORS and collation is not None and not collation.is_deterministic:
+        return patterns.like_in(function, collation.rules)
     if name in _SEARCHES and collation is not None:
-        _for_searches(collation if "~" in name or name == "like" else decided(collation, position))
+        _for_searches(decided(collation, position))
     if name.startswith("hashtext") and not (collation is None or collation.is_deterministic or by_older_rules()):
         raise FeatureNotSupportedError(  # Equal texts would get different hashes.
             f"nondeterministic collations are not supported for {name}()", hint='Add COLLATE "C" to the operand.'
@@ -166,7 +165,7 @@ def _has_only_ascii(collation: Collating | None, position: int) -> bool:
 def _for_searches(collation: Collating) -> Collating:
     if not collation.is_deterministic:
         raise FeatureNotSupportedError(
-            "nondeterministic collations are not supported for LIKE, regular expressions and substring searches",
+            "nondeterministic collations are not supported for ILIKE, regular expressions and substring searches",
             hint='Add COLLATE "C" to the operand.',
         )
     return collation
