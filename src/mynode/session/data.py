@@ -59,6 +59,7 @@ from mynode.session.roaming import Roaming
 from mynode.session.settings import (
     AUTHORIZATION,
     DATABASE,
+    DEFERRABLE,
     DESCRIBED,
     FOLLOWERS_AS_STANDBYS,
     IN_HOT_STANDBY,
@@ -644,8 +645,14 @@ class SessionData:
         is_read_only = (self.block or self.state.settings.effective).is_read_only
         may_be_standby = self.roaming is None and self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on"
         is_standby = may_be_standby and not self._others.backends.host.is_leader()
+        chosen = None if self.block is None else self.block.is_deferrable
         return {
             AUTHORIZATION: self.identity.user,
+            DEFERRABLE: self.state.settings.get(f"default_{DEFERRABLE}")
+            if chosen is None
+            else "on"
+            if chosen
+            else "off",
             IN_HOT_STANDBY: "on" if is_standby else "off",
             ISOLATION: self.isolation,
             READ_ONLY: "on" if is_read_only else self.state.settings.get(READ_ONLY),
@@ -653,7 +660,7 @@ class SessionData:
 
     def get(self, name: str, position: int | None = None) -> str:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
-        if name in (AUTHORIZATION, IN_HOT_STANDBY, ISOLATION, READ_ONLY):
+        if name in (AUTHORIZATION, DEFERRABLE, IN_HOT_STANDBY, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
         if "." in name and not any(name in each for each in (self.state.settings.changed, self.own_names, SETTINGS)):
             raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)
@@ -668,6 +675,11 @@ class SessionData:
         if name in (ROLE, AUTHORIZATION):
             check_own_rights(name)
         settings = self.state.settings
+        if name == DEFERRABLE:
+            value = read_value(name, text, position) or settings.get(f"default_{name}")
+            if self.block is not None:
+                self.block.is_deferrable = value == "on"
+            return value
         if name in (ISOLATION, READ_ONLY):
             value = read_value(name, text, position) or settings.get(f"default_{name}")
             if name == READ_ONLY and (self.block is None or settings.get(READ_ONLY) == "on"):

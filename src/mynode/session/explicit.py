@@ -112,7 +112,7 @@ class ExplicitTransactions:
                     self._data.block.set_modes(control.isolation, control.is_read_only)
                     yield reply
                     return
-                self._begin(request.sequence, control.isolation, control.is_read_only)
+                self._begin(request.sequence, control.isolation, control.is_read_only, control.is_deferrable)
                 yield self._runner.done(request, BEGUN, request.floor)
             case ast.Commit(chains=chains):
                 yield from self._commit(request, chains)
@@ -142,13 +142,20 @@ class ExplicitTransactions:
             case _:
                 assert_never(control)
 
-    def _begin(self, number: int, isolation: str | None = None, is_read_only: bool | None = None) -> None:
+    def _begin(
+        self,
+        number: int,
+        isolation: str | None = None,
+        is_read_only: bool | None = None,
+        is_deferrable: bool | None = None,
+    ) -> None:
         """Begin a transaction, with the sequence number of its BEGIN. The settings supply the modes that are None."""
         settings = self._data.state.settings
         block = TransactionBlock(
             number, is_read_only=settings.effective.is_read_only, now=self._runner.now(), settings=settings
         )
         block.set_modes(isolation, is_read_only)
+        block.is_deferrable = is_deferrable
         self._data.block = block
 
     def _continue(self, ended: TransactionBlock | None, chains: bool) -> None:
@@ -158,7 +165,7 @@ class ExplicitTransactions:
         """
         if chains and ended is not None:
             ended.end_modes_since(0)
-            self._begin(ended.number, ended.isolation, ended.is_read_only)
+            self._begin(ended.number, ended.isolation, ended.is_read_only, ended.is_deferrable)
 
     def _in_vain(self, request: StatementRequest, tag: str, why: SqlError) -> Emit:
         """The reply to a BEGIN inside a transaction, or a COMMIT outside.

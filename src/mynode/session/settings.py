@@ -95,6 +95,7 @@ OF_CLUSTER: Final = frozenset((SLOT_LIMIT,))
 """Settings that the cluster's jobs read from the defaults of ALTER SYSTEM. Nothing else can set them."""
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
+DEFERRABLE: Final = "transaction_deferrable"
 """The two settings that belong to a transaction; see `session.transaction_block`."""
 FOLLOWERS_AS_STANDBYS: Final = "followers_as_standbys"
 IN_HOT_STANDBY: Final = "in_hot_standby"

@@ -21,6 +21,7 @@ from mynode.session.effects import OpenFreshView
 from mynode.session.runner import Runner
 from mynode.session.settings import (
     DATABASE,
+    DEFERRABLE,
     HISTORY_RETENTION,
     ISOLATION,
     READ_ONLY,
@@ -152,6 +153,8 @@ class StateControl:
                 data.set(prefix + ISOLATION, control.isolation, local=False, catalog=None)
             if control.is_read_only is not None:
                 data.set(prefix + READ_ONLY, str(control.is_read_only), local=False, catalog=None)
+            if control.is_deferrable is not None:
+                data.set(prefix + DEFERRABLE, str(control.is_deferrable), local=False, catalog=None)
             return Completion("SET", -1)
         name, values = control.name, control.values
         if name is None:

@@ -41,6 +41,7 @@ class TransactionBlock:
         is_read_only: whether it is READ ONLY. If it began so, it records no reads, because nothing is validated at
             COMMIT.
         isolation: the level that it asked for, one of `settings.LEVELS`.
+        is_deferrable: None for the default. It is only shown, because a transaction that only reads never conflicts.
         now: when it began. This is `now()` in all its statements.
         settings: the session's settings from before BEGIN, to which a rollback returns.
         coordinator: runs its statements. None before the first one, and after it timed out.
@@ -69,6 +70,7 @@ class TransactionBlock:
         "has_snapshot",
         "holds_view",
         "impure_runs",
+        "is_deferrable",
         "is_first_query",
         "is_imported",
         "is_read_only",
@@ -85,6 +87,7 @@ class TransactionBlock:
         self.number = number
         self.is_read_only = is_read_only
         self.isolation = settings.effective.isolation
+        self.is_deferrable: bool | None = None
         self.now = now
         self.settings = settings
         self.coordinator: Coordinator | None = None

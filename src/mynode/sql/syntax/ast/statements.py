@@ -35,6 +35,7 @@ class Begin(Located):
     is_read_only: bool | None
     position: int
     isolation: str | None = None
+    is_deferrable: bool | None = None
 
 
 class Commit(Located):
@@ -226,6 +227,7 @@ class SetTransaction(Located):
     for_session: bool
     position: int
     snapshot: str | None = None
+    is_deferrable: bool | None = None
 
 
 class AlterSystem(Located):

@@ -82,8 +82,8 @@ def _parse_set_transaction(cursor: Cursor, position: int) -> ast.SetTransaction:
     if cursor.token.value == "snapshot" and not for_session:
         cursor.advance()
         return ast.SetTransaction(None, None, for_session, position, cursor.expect(STRING).value)
-    is_read_only, isolation = parse_modes(cursor, needs_mode=True)
-    return ast.SetTransaction(is_read_only, isolation, for_session, position)
+    is_read_only, isolation, is_deferrable = parse_modes(cursor, needs_mode=True)
+    return ast.SetTransaction(is_read_only, isolation, for_session, position, None, is_deferrable)
 
 
 def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
@@ -104,13 +104,12 @@ def _parse_set_constraints(cursor: Cursor, position: int) -> ast.SetConstraints:
     return ast.SetConstraints(None if names is None else tuple(names), deferred, position)
 
 
-def parse_modes(cursor: Cursor, *, needs_mode: bool = False) -> tuple[bool | None, str | None]:
+def parse_modes(cursor: Cursor, *, needs_mode: bool = False) -> tuple[bool | None, str | None, bool | None]:
     """`{READ ONLY | READ WRITE | ISOLATION LEVEL level | [NOT] DEFERRABLE} [,] ...`.
 
-    Returns whether the transaction is READ ONLY, and its level; None for what is not given. DEFERRABLE has no effect,
-    because a transaction that only reads never conflicts.
+    Returns whether the transaction is READ ONLY, its level, and whether it is DEFERRABLE; None for what is not given.
     """
-    is_read_only = isolation = None
+    is_read_only = isolation = is_deferrable = None
     while True:
         if cursor.accept("READ"):
             is_read_only = cursor.accept("ONLY")
@@ -118,10 +117,14 @@ def parse_modes(cursor: Cursor, *, needs_mode: bool = False) -> tuple[bool | Non
                 cursor.expect("WRITE")
         elif cursor.accept_words("ISOLATION", "LEVEL"):
             isolation = _parse_isolation_level(cursor)
-        elif not (cursor.accept("DEFERRABLE") or cursor.accept_words("NOT", "DEFERRABLE")):
-            if needs_mode:
-                raise cursor.error()
-            return is_read_only, isolation
+        elif cursor.accept("DEFERRABLE"):
+            is_deferrable = True
+        elif cursor.accept_words("NOT", "DEFERRABLE"):
+            is_deferrable = False
+        elif needs_mode:
+            raise cursor.error()
+        else:
+            return is_read_only, isolation, is_deferrable
         needs_mode = cursor.accept(",")
 
 

@@ -51,8 +51,8 @@ def _parse_begin(cursor: Cursor) -> ast.Begin:
         cursor.expect("TRANSACTION")
     else:
         _skip_transaction_word(cursor)
-    is_read_only, isolation = parse_modes(cursor)
-    return ast.Begin(is_read_only, token.position, isolation)
+    is_read_only, isolation, is_deferrable = parse_modes(cursor)
+    return ast.Begin(is_read_only, token.position, isolation, is_deferrable)
 
 
 def _parse_commit(cursor: Cursor) -> ast.Commit:
