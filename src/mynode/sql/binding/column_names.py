@@ -17,6 +17,7 @@ from mynode.values.types import (
     TIMESTAMPTZ,
     TIMETZ,
     VARCHAR,
+    SqlType,
     type_named,
 )
 
@@ -34,6 +35,11 @@ _SHORT_NAMES: Final = {
     TIMESTAMPTZ: "timestamptz",
 }
 """The names of these types in `pg_type`. The others have only one name."""
+
+
+def short_name(type_: SqlType) -> str:
+    """The name of a built-in type in `pg_type`."""
+    return _SHORT_NAMES.get(type_, type_.name)
 
 
 def implied_name(expression: ast.Expression) -> str:

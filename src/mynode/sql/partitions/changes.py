@@ -48,7 +48,6 @@ from mynode.sql.plan.parts import assigned_by, only_inserts
 from mynode.sql.plan.result import Completion
 from mynode.sql.planning import references
 from mynode.sql.planning.conflicts import arbiters
-from mynode.sql.syntax import ast
 from mynode.values.text import format_text
 from mynode.values.types import BOOLEAN, Row, Value
 lazy from mynode.sql.routines import api as routines
@@ -425,15 +424,18 @@ class _Change:
 class _Conflicts:
     """ON CONFLICT. Equal keys are always in the same partition, so only its indexes are searched."""
 
-    def __init__(self, clause: ast.OnConflict, root: Node, update: PerRow | None) -> None:
+    def __init__(self, planned: plan.OnConflict, root: Node, update: PerRow | None) -> None:
         self.update = update
-        self.finder = cache(partial(self._finder, clause, root))
+        self.finder = cache(partial(self._finder, planned, root))
 
-    def _finder(self, clause: ast.OnConflict, root: Node, leaf: _Leaf) -> Callable[[Transaction, Row], bytes | None]:
+    def _finder(self, planned: plan.OnConflict, root: Node, leaf: _Leaf) -> Callable[[Transaction, Row], bytes | None]:
+        clause = planned.written
         if (named := clause.constraint) is not None:
             name = counterpart(named.name, root, leaf.node) or named.name
             clause = replace(clause, constraint=replace(named, name=name))
-        return conflict_finder(leaf.rows, arbiters(leaf.rows.table, clause), only_whether=self.update is None)
+        return conflict_finder(
+            leaf.rows, arbiters(leaf.rows.table, planned.alias, clause), only_whether=self.update is None
+        )
 
 
 def change(
@@ -453,7 +455,7 @@ def change(
     assigned, has_first = assigned_by(node), uses_routines and fires_before_statement(node.table)
     leaves = _Leaves(node_of(node.table, catalog), catalog, only_inserts=only_inserts(node))
     leaves.guards = guards
-    conflicts = None if clause is None else _Conflicts(clause.written, leaves.root, on_conflict)
+    conflicts = None if clause is None else _Conflicts(clause, leaves.root, on_conflict)
 
     def written(running: _Change, rows: Sequence[Row], records: Iterable[bytes | None]) -> Iterator[Row]:
         for row, record in zip(rows, records, strict=False):

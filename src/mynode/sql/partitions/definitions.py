@@ -39,6 +39,7 @@ from mynode.relation.references import has_referenced_key
 from mynode.relation.roles import OWNERSHIP
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Column, ForeignKey, OnCommit, Partitioning, Table
+from mynode.sql.binding.column_names import short_name
 from mynode.sql.binding.index_expressions import bind_index_expression, shown_expression
 from mynode.sql.binding.names import TableNames
 from mynode.sql.binding.scope import ColumnIds
@@ -58,7 +59,7 @@ from mynode.sql.schema.known_conditions import never_false, never_null
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted
 from mynode.values.arrays import elements
-from mynode.values.types import Row, has_rows, is_comparable, is_stored, uncollated
+from mynode.values.types import TEXT, VARCHAR, Row, SqlType, has_rows, is_comparable, is_stored, uncollated
 
 # --- while the statement is planned -----------------------------------------------------------------------------------
 
@@ -113,8 +114,6 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
     keys: list[str] = []
     for column in written.columns:
         value = column.value
-        if column.operator_class is not None:
-            raise FeatureNotSupportedError("operator classes in a partition key are not supported")
         if isinstance(value, ast.Identifier):
             if table.ordinal_of(value.name) is None:
                 message = f'column "{value.name}" named in partition key does not exist'
@@ -131,6 +130,8 @@ def with_key(table: Table, written: ast.PartitionBy) -> Table:
             raise InvalidObjectDefinitionError("cannot use generated column in partition key")
         if not is_stored(bound.type) or has_rows(bound.type):
             raise FeatureNotSupportedError(f"a partition key cannot have the type {bound.type}")
+        if column.operator_class not in (None, _default_class(bound.type)):
+            raise FeatureNotSupportedError("only the default operator class is supported in a partition key")
         if not is_comparable(bound.type):
             method = "hash" if written.strategy == "hash" else "btree"
             raise UndefinedObjectError(
@@ -374,3 +375,8 @@ def _refuse_referenced(node: Node, child: Table, key: ForeignKey, context: Execu
                 detail=f'Key {reference.shown_child(values)} is still referenced from table "{child.name}".',
                 subject=reference.subject,
             )
+
+
+def _default_class(type_: SqlType) -> str:
+    single = TEXT if type_.base is VARCHAR else type_.base
+    return f"{'array' if single.element else 'enum' if single.labels else short_name(single)}_ops"

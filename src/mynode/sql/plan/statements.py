@@ -131,11 +131,13 @@ class OnConflict(Frozen):
         constraints: the names of the constraints to which it applies.
         update: None for DO NOTHING.
         written: the clause, from which a partition finds its own constraints.
+        alias: the table's name in that clause.
     """
 
     constraints: tuple[str, ...]
     update: ConflictUpdate | None
     written: ast.OnConflict
+    alias: str
 
 
 class Insert(Frozen):

@@ -153,6 +153,9 @@ class ChangePlanner:
         columns = self._ids.of_table(table, name)
         keys = (self._ids.column("(key)", TEXT, nullable=True),) if table.partitioning and statement.returning else ()
         returning, replaced = self._insert_returning(statement, target, Version(columns, next(iter(keys), None)))
+        for column in target.with_defaults.columns if target.is_view else ():
+            if column.generated is not None and column.default is not None:  # That is the view's default.
+                _refuse_generated(column, statement, statement.position)
         rows = self._inserted_rows(target.with_defaults, columns, statement)
         if keys:  # The key is known when the row has found its partition.
             rows = plan.Project(rows, (*map(ColumnValue, columns), Constant(None, TEXT)), (*columns, *keys))
@@ -328,12 +331,16 @@ class ChangePlanner:
     def _on_conflict(self, target: Target, clause: ast.OnConflict) -> plan.OnConflict:
         table, name = target.for_updates, target.name
         is_stored = self._tables.only_defines
-        names = conflicts.bind_keys(table, clause, self._ids) if is_stored else conflicts.arbiters(table, clause)
+        names = (
+            conflicts.bind_keys(table, name, clause, self._ids)
+            if is_stored
+            else conflicts.arbiters(table, name, clause)
+        )
         self._tables.intend(ROW_EXCLUSIVE, table)
         for ordinal in conflicts.columns_of_arbiters(table, names) if clause.columns or clause.constraint else ():
             target.read_stored(ordinal)
         if clause.update is None:
-            return plan.OnConflict(names, None, clause)
+            return plan.OnConflict(names, None, clause, name)
         present, excluded = self._ids.of_table(table, name), self._ids.of_table(table, "excluded")
         (old, computed), (new, more) = target.source(present), target.source(excluded, name="excluded")
         old, new = replace(old, oid=0), replace(new, oid=0)
@@ -351,7 +358,7 @@ class ChangePlanner:
             needed = with_needed([*computed, *more], (*values, condition[0]), [*pending, *condition[1]])
             condition = condition[0], [each for each in needed if each not in pending]
         new_rows = per_row(columns, condition, (values, pending), self._ids)
-        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)), clause)
+        return plan.OnConflict(names, plan.ConflictUpdate(columns, new_rows, tuple(new_values)), clause, name)
 
     # --- UPDATE and DELETE --------------------------------------------------------------------------------------------
 

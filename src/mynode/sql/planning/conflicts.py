@@ -8,6 +8,7 @@ from __future__ import annotations
 
 from collections.abc import Container, Sequence
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
     PrerequisiteStateError,
@@ -26,9 +27,10 @@ from mynode.sql.plan.expressions import Call, ColumnValue, Expression, PlanColum
 from mynode.sql.syntax import ast
 
 
-def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
+def arbiters(table: Table, alias: str, clause: ast.OnConflict) -> tuple[str, ...]:
     """The names of the primary key and the unique indexes for which a conflict is not an error.
 
+    `alias` is the table's name in the statement.
     Raises `UndefinedObjectError` or `UndefinedColumnError`; or `InvalidColumnReferenceError` if no constraint has these
     columns.
     """
@@ -55,6 +57,7 @@ def arbiters(table: Table, clause: ast.OnConflict) -> tuple[str, ...]:
         return (clause.constraint.name,)
     if not clause.columns:
         return (*unique, *excluding)
+    table = replace(table, name=alias)
     wanted = {_key(_value(table, column, row)) for column in clause.columns}
     given = conjuncts(_plain(bind_index_condition(clause.where.expression, table, row))) if clause.where else ()
     names = tuple(
@@ -79,14 +82,15 @@ def columns_of_arbiters(table: Table, names: Container[str]) -> set[int]:
     return {*(key.columns if key and key.name in names else ()), *(at for at, each in enumerate(row) if each in used)}
 
 
-def bind_keys(table: Table, clause: ast.OnConflict, ids: ColumnIds) -> tuple[str, ...]:
+def bind_keys(table: Table, alias: str, clause: ast.OnConflict, ids: ColumnIds) -> tuple[str, ...]:
     """Like `arbiters`, for a stored body, which finds its indexes when it runs: a dump creates them after it."""
     row = ids.of_table(table, table.name)
+    named = replace(table, name=alias)
     for column in clause.columns:
-        _value(table, column, row)
+        _value(named, column, row)
     if clause.where is not None:
-        bind_index_condition(clause.where.expression, table, row)
-    return () if clause.constraint is None else arbiters(table, clause)
+        bind_index_condition(clause.where.expression, named, row)
+    return () if clause.constraint is None else arbiters(table, alias, clause)
 
 
 def _key(value: Expression) -> Expression:
