@@ -10,7 +10,6 @@ from __future__ import annotations
 
 import csv
 import io
-import re
 import subprocess
 import sys
 from collections.abc import Callable
@@ -35,19 +34,17 @@ END $$;
 CREATE TEMP TABLE asked (number int, expression text);
 COPY asked FROM STDIN WITH (FORMAT csv);
 """
-_NO_DATE: Final = re.compile(r"'\d{4,}-\d\d-\d\d.* BC'|'\d{5,}-\d\d-\d\d.*'")
 
 
 def ask_postgresql(expressions: list[str], options: list[str]) -> list[str]:
-    """Each answer as a literal, or `ERROR` and the SQLSTATE. MyNode has no dates before the year 1 and after 9999."""
+    """Each answer as a literal, or `ERROR` and the SQLSTATE."""
     lines = io.StringIO()
     csv.writer(lines, lineterminator="\n").writerows(enumerate(expressions))
     query = "COPY (SELECT pg_temp.answer(expression) FROM asked ORDER BY number) TO STDOUT WITH (FORMAT csv);"
     command = ["psql", "-qAtX", "-v", "ON_ERROR_STOP=1", *options]
     script = f"{_TRY}{lines.getvalue()}\\.\n{query}\n"
     output = subprocess.run(command, input=script, text=True, capture_output=True, check=True).stdout
-    answers = [row[0] for row in csv.reader(io.StringIO(output, newline=""))]
-    return ["ERROR 22008" if _NO_DATE.fullmatch(answer) else answer for answer in answers]
+    return [row[0] for row in csv.reader(io.StringIO(output, newline=""))]
 
 
 def ask_mynode(expression: str, session: LocalSession) -> str:

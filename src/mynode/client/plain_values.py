@@ -33,6 +33,7 @@ from typing import Any, Final, Protocol, runtime_checkable
 
 from mynode.values.citext import Citext
 from mynode.values.datetimes import with_offset
+from mynode.values.distant_times import DistantDate, DistantTimestamp
 from mynode.values.documents import Json
 from mynode.values.embeddings.classes import Embedding
 from mynode.values.intervals import interval_of
@@ -95,6 +96,7 @@ def _time(scalar: _Scalar) -> date | None:
 # So the methods of the base classes are called directly.
 plain_value.register(type(None), lambda _: None)
 plain_value.register(bool, bool)
+plain_value.register(DistantDate | DistantTimestamp, lambda parameter: parameter)
 plain_value.register(str, str.__str__)
 plain_value.register(int, int.__int__)
 plain_value.register(float, float.__float__)

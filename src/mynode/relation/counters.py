@@ -268,9 +268,10 @@ class Numbers:
 
     def set_last(self, sequence: Sequence, number: int) -> None:
         """Let `currval` return this number. The sequence does not become the newest one."""
-        before = dict(self.last)
-        self.last.clear()
-        self.last.update({sequence.id: number, **before})
+        if sequence.id not in self.last:
+            before = dict(self.last)
+            self.last.clear()
+            self.last.update({sequence.id: number, **before})
         self.last[sequence.id] = number
 
 

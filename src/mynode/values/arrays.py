@@ -258,11 +258,13 @@ def nested(parts: tuple[Any, ...]) -> Array:
     known = [part for part in parts if part is not None]
     if not any(known):
         return ()
-    if len({(dimensions(part), lower_bounds(part)) for part in with_pauses(known)}) > 1 or len(known) < len(parts):
+    shapes = {dimensions(part) for part in known}
+    lower = set() if set(map(type, known)) == {tuple} else set(map(lower_bounds, with_pauses(known)))
+    if len(shapes) > 1 or len(lower) > 1 or len(known) < len(parts):
         raise ArraySubscriptError("multidimensional arrays must have array expressions with matching dimensions")
-    if len(dimensions(known[0])) >= MAX_DIMENSIONS:
+    if len(shapes.pop()) >= MAX_DIMENSIONS:
         raise ProgramLimitExceededError(f"number of array dimensions exceeds the maximum allowed ({MAX_DIMENSIONS})")
-    return with_bounds(within_limits(tuple(map(tuple, parts))), (1, *lower_bounds(parts[0])))
+    return with_bounds(within_limits(tuple(map(tuple, parts))), (1, *lower.pop())) if lower else within_limits(parts)
 
 
 # --- texts -----------------------------------------------------------------------------------------------------------
@@ -383,7 +385,7 @@ def _parsed(text: str, start: int, parse_element: Callable[[str], Value]) -> Arr
             if not waiting:
                 if text[start:].strip():
                     raise _MalformedError("Junk after closing right brace.")
-                return finished
+                return finished if all(_lengths(finished)) else ()
             waiting[-1].append(finished)
         elif symbol is None and is_due and waiting:
             waiting[-1].append(_element(quoted, plain, parse_element))
@@ -393,11 +395,16 @@ def _parsed(text: str, start: int, parse_element: Callable[[str], Value]) -> Arr
     raise _MalformedError("Unexpected end of input.")
 
 
+def _lengths(part: Array) -> tuple[int, ...]:
+    """Like `dimensions`, with a 0 at the end for a part without elements."""
+    return (len(part), *(_lengths(part[0]) if part and isinstance(part[0], tuple) else ()))
+
+
 def _closed(parts: list[Any]) -> Array:
-    inner = {dimensions(part) if isinstance(part, tuple) else None for part in parts}
+    inner = {_lengths(part) if isinstance(part, tuple) else None for part in parts}
     if len(inner) > 1:
         raise _MalformedError("Multidimensional arrays must have sub-arrays with matching dimensions.")
-    return () if inner == {()} else tuple(parts)
+    return tuple(parts)
 
 
 def _element(quoted: str | None, plain: str | None, parse_element: Callable[[str], Value]) -> Value:

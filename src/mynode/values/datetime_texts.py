@@ -12,9 +12,9 @@ from __future__ import annotations
 
 import re
 from contextlib import suppress
-from datetime import UTC, date, datetime, time, timedelta, timezone, tzinfo
-from types import NoneType
+from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from typing import Any, Final
+from zoneinfo import ZoneInfo
 
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -38,7 +38,15 @@ from mynode.values.infinite_times import (
     infinite_timestamp,
 )
 from mynode.values.styles import styles
-from mynode.values.time_zones import fixed_zone, numeric_zone, offset_in, to_local, to_moment, zone_named
+from mynode.values.time_zones import (
+    fixed_zone,
+    numeric_zone,
+    offset_in,
+    own_abbreviation,
+    to_local,
+    to_moment,
+    zone_named,
+)
 
 _ISO: Final = re.compile(
     r"(\d{4})-(\d\d)-(\d\d)(?:[ T](\d\d):(\d\d)(?::(\d\d)(?:\.(\d{1,9}))?)?Z?|(?= |\Z))"
@@ -94,6 +102,7 @@ _KEYWORDS: Final = frozenset(
         "bc",
         "now",
         "allballs",
+        *("y", "m", "d", "h", "mm", "s"),  # They are units, so `m2` is no zone.
     )
 )
 _JULIAN_DAY_OF_ORDINAL_ZERO: Final = 1_721_425
@@ -280,7 +289,7 @@ class _Reader:
 
     def check_time(self) -> None:
         """Check a time of day. 24:00 is out of range, and a zone whose offset depends on the date needs a date."""
-        if not self._known & _TIME or (self._has_date and not isinstance(self.zone, (timezone, NoneType))):
+        if not self._known & _TIME or (self._has_date and isinstance(self.zone, ZoneInfo)):
             raise _WrongForm
         if self._time >= timedelta(days=1):
             raise _EndOfDayError if self._time == timedelta(days=1) else ValueError
@@ -446,7 +455,7 @@ class _Reader:
             self._era = word
         elif word == "t" and self._known & _DATE == _DATE:
             self._awaits = "t"
-        elif word in ("j", "jd", "julian"):
+        elif word in ("j", "jd", "julian") and not self._awaits:
             self._awaits = "j"
         elif word == "allballs":  # midnight in UTC, in the slang of radio operators
             self._learn(_TIME | _ZONE)
@@ -456,7 +465,7 @@ class _Reader:
         else:
             self._learn(_ZONE)
             try:
-                self.zone = zone_named(word)
+                self.zone = own_abbreviation(word) or zone_named(word)
             except InvalidParameterValueError:
                 raise _WrongForm from None
 

@@ -213,7 +213,7 @@ def format_in_style(value: date) -> str:
     zone = ""
     if isinstance(value, datetime) and value.tzinfo is not None:
         value = value.astimezone(session_zone())
-        zone = " " + ((value.tzname() or "").removeprefix("UTC").removesuffix(":00") or "UTC")
+        zone = f" {zone_abbreviation(value)}"
     order = -1 if style.date_order == "DMY" or style.date_format == "German" else 1
     day, year = f"{value.day:02d}", f"{value.year:04d}"
     text = _BETWEEN_FIELDS[style.date_format].join((*(f"{value.month:02d}", day)[::order], year))
@@ -223,6 +223,11 @@ def format_in_style(value: date) -> str:
         return f"{text} {format_time(value.time())}{zone}"
     words = (DAYS[value.weekday()][:3], *(MONTHS[value.month - 1][:3], day)[::order], format_time(value.time()), year)
     return " ".join(words) + zone
+
+
+def zone_abbreviation(value: datetime) -> str:
+    """That of the time's own zone, such as `CET`, or `+02` if it has none."""
+    return (value.tzname() or "").removeprefix("UTC").removesuffix(":00") or "UTC"
 
 
 def _on_the_clock(value: datetime) -> str:

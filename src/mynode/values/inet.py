@@ -14,6 +14,7 @@ from mynode.values.rules import CORRECTIONS
 
 _MAPPED: Final = bytes(10) + b"\xff\xff"
 """The beginning of an IPv6 address that stands for an IPv4 address."""
+_LEADING_ZEROS: Final = re.compile(r"(?<![0-9])0+(?=[0-9])")
 _SHORT_FORM: Final = re.compile(r"[0-9]{1,3}(?:\.[0-9]{1,3}){0,2}")
 _MAC_FORM: Final = re.compile(
     r"H{2}([:-])(?:H{2}\1){4}H{2}|H{4}([.-])H{4}\2H{4}|H{6}[:-]?H{6}".replace("H", "[0-9a-fA-F]")
@@ -88,7 +89,7 @@ def parse_inet(text: str) -> Inet | None:
     if slash and _SHORT_FORM.fullmatch(host) and len(bits) < 3 and int(bits) < 8 * host.count(".") + 16:
         host += ".0" * (3 - host.count("."))
     try:
-        address = ip_address(host)
+        address = ip_address(host if ":" in host else _LEADING_ZEROS.sub("", host))
         return Inet.of(address.packed, int(bits) if slash else address.max_prefixlen)
     except ValueError:
         return None

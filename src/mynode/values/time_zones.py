@@ -186,6 +186,49 @@ def is_abbreviation(name: str) -> bool:
     return name.lower() in _OFFSETS or name.lower() in _CHANGING or name.upper() == "MSK"
 
 
+def own_abbreviation(name: str) -> tzinfo | None:
+    """What an abbreviation means in the session's zone, if that uses it: `IST` is not Israel's time in India."""
+    zone = _SESSION_ZONE.get()
+    offsets = _abbreviations(zone.key).get(name.upper(), ()) if isinstance(zone, zoneinfo.ZoneInfo) else ()
+    if len(offsets) == 1:
+        return timezone(timedelta(seconds=offsets[0]))
+    return _Abbreviation(zone, name.upper(), timedelta(seconds=offsets[-1])) if offsets else None
+
+
+class _Abbreviation(tzinfo):
+    """One with several offsets in a zone. At a time when the zone does not use it, it has the offset `otherwise`."""
+
+    def __init__(self, zone: tzinfo, name: str, otherwise: timedelta) -> None:
+        self._zone, self._name, self._otherwise = zone, name, otherwise
+
+    def utcoffset(self, local: datetime | None, /) -> timedelta | None:
+        is_used = local is not None and self._zone.tzname(local) == self._name
+        return self._zone.utcoffset(local) if is_used else self._otherwise
+
+    def tzname(self, _: datetime | None, /) -> str:
+        return self._name
+
+    def dst(self, _: datetime | None, /) -> None:
+        return None
+
+
+@lru_cache(64)
+def _abbreviations(name: str) -> dict[str, list[int]]:
+    """The offsets in seconds of each abbreviation in a zone's file (RFC 8536). The newest one comes last."""
+    if name.lower() not in _names():
+        return {}
+    file = _file(f"zoneinfo/{name}")
+    start = file.index(b"TZif", 1)  # The first block is for old readers.
+    count, kinds = struct.unpack_from(">2I", file, start + 32)
+    start += 44 + 9 * count
+    found: dict[str, list[int]] = {}
+    for kind in (0, *file[start - count : start]):
+        offset, _, at = struct.unpack_from(">iBB", file, start + 6 * kind)
+        short = file[start + 6 * kinds + at :].partition(b"\0")[0].decode()
+        found[short] = [*(each for each in found.get(short, ()) if each != offset), offset]
+    return found
+
+
 def _compared(zone: tzinfo) -> tzinfo:
     """The same zone, which reports where the machine's file differs; see `doubts`."""
     if not isinstance(zone, zoneinfo.ZoneInfo):

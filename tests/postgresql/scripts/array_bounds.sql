@@ -54,5 +54,8 @@ UPDATE t SET a[2147483647] = 1
 --> ERROR 54000
 CREATE FUNCTION squares() RETURNS int[] LANGUAGE plpgsql AS 'DECLARE a int[]; BEGIN FOR i IN 0..3 LOOP a[i] := i * i; END LOOP; a[-2] := a[3]; RETURN a; END'
 CREATE FUNCTION grid() RETURNS int[] LANGUAGE plpgsql AS 'DECLARE a int[] := array_fill(0, ARRAY[2, 2], ARRAY[0, 0]); BEGIN a[0][1] := 5; RETURN a; END'
-SELECT squares(), grid()
---> [[-2:3]={9,NULL,0,1,4,9}|[0:1][0:1]={{0,5},{0,0}}]
+CREATE FUNCTION slices() RETURNS SETOF int[] LANGUAGE plpgsql AS 'DECLARE a int[]; BEGIN FOREACH a SLICE 1 IN ARRAY grid() LOOP RETURN NEXT a; END LOOP; FOR i IN 2..40 LOOP a[i] := i; END LOOP; RETURN NEXT ARRAY[a[0], a[40]]; END'
+SELECT squares(), grid(), slices()
+--> [[-2:3]={9,NULL,0,1,4,9}|[0:1][0:1]={{0,5},{0,0}}|[0:1]={0,0}]
+--> [[-2:3]={9,NULL,0,1,4,9}|[0:1][0:1]={{0,5},{0,0}}|[0:1]={0,5}]
+--> [[-2:3]={9,NULL,0,1,4,9}|[0:1][0:1]={{0,5},{0,0}}|{0,40}]

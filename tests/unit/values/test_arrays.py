@@ -6,12 +6,15 @@ import pytest
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.base.sql_errors import FeatureNotSupportedError, InvalidTextRepresentationError, ProgramLimitExceededError
+from mynode.base.sql_errors import InvalidTextRepresentationError, ProgramLimitExceededError
+from mynode.relation.records import decode_record
+from mynode.sql.execution.spool_blocks import decoded, encoded
 from mynode.sql.functions.arrays import with_element
 from mynode.values import arrays
 from mynode.values.arrays import Array, Vector, format_array
 from mynode.values.compare import order_key
 from mynode.values.key_codec import encode_value
+from mynode.values.packing import pack, pack_long
 from mynode.values.text import format_text, parse_text
 from mynode.values.types import INT2VECTOR, INTEGER, TEXT_ARRAY, SqlType, array_of
 
@@ -54,9 +57,10 @@ def test_what_is_refused(text: str) -> None:
         parse_text(text, INTEGERS)
 
 
-def test_arrays_begin_with_1() -> None:
-    with pytest.raises(FeatureNotSupportedError):
-        parse_text("[0:1]={1,2}", INTEGERS)
+def test_bounds_survive_packing_and_spilling() -> None:
+    array = parse_text("[0:1]={1,2}", INTEGERS)
+    assert decode_record(pack((array,))) == (array,) == decode_record(pack_long((array,))) != ((1, 2),)
+    assert decoded(encoded([array])) == [array]
 
 
 @pytest.mark.parametrize("array", [(), (1, -2), (True,), ("a", "", "null", 'b "c"'), ("a", None), Vector((1, 2))])

@@ -47,16 +47,17 @@ def test_there_is_no_minus_zero() -> None:
         (11, b"\0" * 16),
         (99, b"\0" * 16),
         *((1, text) for text in (b"", b"1e999999999", b"sNaN", b"1_0", b" 1", b".5", b"5.", b"9" * 16_385)),
-        (2, b"\0\0\0\0"),
-        (2, b"\xff\xff\xff\xff"),
+        (2, b"\x7f\xff\xff\xfe"),
+        (2, b"\xff\0\0\0"),
         (2, b"\0"),
-        (3, b"\x7e" + b"\xff" * 7),
+        (3, b"\x81" + b"\xff" * 7),
+        *((32, msgpack.packb(each)) for each in (1, [[0], "a"], [["0"], [1]], [[0, 0], [[1], 2]])),
         (4, b"\0" * 7),
         (5, b"\0" * 15),
     ],
 )
 def test_what_is_no_value(code: int, data: bytes) -> None:
-    with pytest.raises(ValueError, match=r"is not a SQL value|out of range|invalid length"):
+    with pytest.raises(ValueError, match=r"is not a SQL value|out of range|invalid length|invalid array"):
         unpack_value(code, data)
 
 

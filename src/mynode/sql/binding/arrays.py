@@ -7,6 +7,7 @@ from typing import Final
 
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
+    FeatureNotSupportedError,
     IndeterminateDatatypeError,
     ProgramLimitExceededError,
     WrongObjectTypeError,
@@ -41,6 +42,7 @@ from mynode.values.types import (
     REGTYPE,
     TEXT,
     UNKNOWN,
+    VECTORS,
     SqlType,
     array_of,
     collated,
@@ -69,6 +71,10 @@ def array_value(
         )
     if wanted is RECORD_ARRAY and any(part.type is not UNKNOWN for part in parts):
         wanted = None
+    if wanted is None and any(part.type in VECTORS for part in parts):
+        raise FeatureNotSupportedError(
+            "arrays of int2vector and oidvector are not supported", position=position, hint="Cast the elements to text."
+        )
     parts = beside_regtypes(calls.agreed(parts))
     of_arrays = any(part.type.element is not None for part in parts)
     common = wanted if wanted is not None else common_type([part.type for part in parts], "ARRAY", position)

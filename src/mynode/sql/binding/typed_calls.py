@@ -34,7 +34,7 @@ from mynode.sql.functions.additions import current_additions, installed
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.large_objects import WITH_EFFECTS
 from mynode.sql.functions.registry import Search, resolve_function, resolve_operator
-from mynode.sql.plan.expressions import Call, Expression, ParameterValue
+from mynode.sql.plan.expressions import Call, Constant, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.casts import CastLevel
 from mynode.values.padding import has_chars
@@ -65,9 +65,11 @@ from mynode.values.types import (
     TSVECTOR,
     UNKNOWN,
     VARBIT,
+    VECTORS,
     VOID,
     Category,
     SqlType,
+    array_of,
     is_user_defined,
 )
 lazy from mynode.sql.collations import api as collations
@@ -176,8 +178,20 @@ class TypedCalls:
         """`visible`. Also, patterns see the spaces of a CHAR(n), and a constant compared with a NAME is cut as one."""
         if symbol in _COMPARISONS and {each.type for each in operands} == {NAME, UNKNOWN} and not by_older_rules():
             return [self.coerced(each, NAME, CastLevel.IMPLICIT, 0) for each in operands]
+        if symbol in _COMPARISONS and (vectors := [each.type for each in operands if each.type in VECTORS]):
+            return [self._from_one(each, vectors[0]) for each in operands]
         is_pattern = symbol.strip("!*") in ("~", "~~") and len(operands) == 2
         return self.visible((spelled_out(operands[0]), operands[1]) if is_pattern else operands)
+
+    def _from_one(self, value: Expression, vector: SqlType) -> Expression:
+        """A vector such as `indkey` as an array that begins at 1, so that it equals an array with its elements."""
+        is_braced = isinstance(value, Constant) and str(value.value).startswith("{")
+        if value.type is UNKNOWN and not is_braced:
+            value = self.coerced(value, vector, CastLevel.IMPLICIT, 0)
+        if value.type not in VECTORS:
+            return value
+        array = array_of(value.type.element or value.type) or value.type
+        return Call(Function("elements", (value.type,), array, tuple), (value,))
 
     def _finds_citext(self) -> bool:
         if (uses := pinned()) is None or self._schema is not None or by_older_rules():
@@ -270,7 +284,7 @@ class TypedCalls:
             ),
         )
         if function.name in _POPULATING and function.result.origin and not by_older_rules():
-            return routines.with_rules_of_row(call)
+            return routines.with_rules_of_row(call, whole_type(operands[0]))
         return with_elements_of(call, operands) if function.name in _KEEPING_ELEMENTS else call
 
     def for_json(self, value: Expression, position: int) -> Expression:

@@ -204,7 +204,8 @@ def _domain_type_rows(catalog: Catalog) -> Iterator[Row]:
 
 def _domain_constraint_rows(catalog: Catalog) -> Iterator[Row]:
     for names, domain in _domains(catalog):
-        yield from ((*names[:2], check.name, *names, "NO", "NO") for check in domain.checks)
+        own = (*(check.name for check in domain.checks), domain.not_null_constraint)
+        yield from ((*names[:2], name, *names, "NO", "NO") for name in own if name)
 
 
 def _collation_columns(catalog: Catalog, type_: SqlType) -> Row:
@@ -419,6 +420,8 @@ def _check_rows(catalog: Catalog) -> Iterator[Row]:
     for names, domain in _domains(catalog):
         for check in domain.checks:
             yield *names[:2], check.name, check_condition_text(check, domain, pretty=False)
+        if domain.not_null_constraint:
+            yield *names[:2], domain.not_null_constraint, "VALUE IS NOT NULL"
 
 
 # --- the list of tables ----------------------------------------------------------------------------------------------

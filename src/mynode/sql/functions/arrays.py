@@ -113,7 +113,8 @@ def _subscripts_of(array: Array) -> list[range]:
 
 
 def remove(array: Array, value: Value) -> Array:
-    _check_one_dimension(array)
+    if array and isinstance(array[0], tuple):
+        raise FeatureNotSupportedError("removing elements from multidimensional arrays is not supported")
     if value is None or type(value) in (int, str, UUID):
         return like(array, tuple([element for element in with_pauses(array) if element != value]))
     key = order_key(value)
@@ -231,6 +232,9 @@ def _replaced(array: Array, values: Iterator[Value], offsets: Sequence[range]) -
 
 def slice_of(array: Array, *bounds: int) -> Array:
     """The part within these bounds: the first and the last subscript for each of the first dimensions."""
+    if len(bounds) == 2:
+        first = first_number(array)
+        return array[max(bounds[0] - first, 0) : max(bounds[1] - first + 1, 0)]
     lower = lower_bounds(array)
     if len(bounds) > 2 * len(lower):
         return ()

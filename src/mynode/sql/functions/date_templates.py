@@ -10,7 +10,7 @@ from typing import Final
 from mynode.sql.functions.dates import DATE_PARTS
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item, ordinal_suffix, template_reader
-from mynode.values.datetimes import DAYS, MONTHS, format_offset, midnight
+from mynode.values.datetimes import DAYS, MONTHS, format_offset, midnight, zone_abbreviation
 from mynode.values.distant_times import year_of_era
 from mynode.values.infinite_times import (
     Infinite,
@@ -82,7 +82,7 @@ _WORDS: Final[dict[str, tuple[int, Callable[[datetime], str]]]] = {
     **dict.fromkeys(("AM", "PM"), (0, lambda value: "AM" if value.hour < 12 else "PM")),
     **dict.fromkeys(("A.D.", "B.C."), (0, lambda value: "A.D." if value.year > 0 else "B.C.")),
     **dict.fromkeys(("AD", "BC"), (0, lambda value: "AD" if value.year > 0 else "BC")),
-    "TZ": (0, lambda value: "" if value.tzinfo is None else (value.tzname() or "").removeprefix("UTC") or "UTC"),
+    "TZ": (0, lambda value: "" if value.tzinfo is None else zone_abbreviation(value)),
 }
 """Word patterns, each with its space-padded width. The prefix FM turns padding off."""
 

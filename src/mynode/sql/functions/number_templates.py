@@ -23,6 +23,8 @@ from mynode.sql.functions.function import Function
 from mynode.sql.functions.numeric import multiply
 from mynode.sql.functions.templates import Item, ordinal_suffix, template_reader
 from mynode.values.numeric import EXACT, format_numeric, with_scale
+from mynode.values.reals import exact
+from mynode.values.text import FLOAT_DIGITS, REAL_DIGITS
 from mynode.values.types import BIGINT, FLOAT, INTEGER, NUMERIC, REAL, TEXT
 
 POINTS: Final = frozenset((".", "D"))
@@ -43,7 +45,6 @@ _ROMAN: Final = (
     (4, "IV"),
     (1, "I"),
 )
-_FLOAT_DIGITS: Final = 15
 _LONGEST_SHARED: Final = 200
 _KEPT_SHAPES: Final = 512
 _HIDDEN: Final = dict.fromkeys(map(ord, "0123456789"), 0)
@@ -317,8 +318,8 @@ def integer_to_text(value: int, template: str) -> str:
     return numeric_to_text(Decimal(value), template)
 
 
-def float_to_text(value: float, template: str) -> str:
-    """`to_char` for a float. As in PostgreSQL, at most 15 digits are written."""
+def float_to_text(value: float, template: str, digits: int = FLOAT_DIGITS) -> str:
+    """`to_char` for a float. As in PostgreSQL, only its sure digits are written."""
     layout = number_layout(template)
     if "RN" in layout.found:
         return _Writer(layout, numeral(round(value) if math.isfinite(value) else 0), "").written()
@@ -326,7 +327,7 @@ def float_to_text(value: float, template: str) -> str:
         return f"{value: .{layout.decimals}e}" if math.isfinite(value) else _no_number(layout)
     shifted = value * float(f"1e{layout.shift}") if layout.shift else value
     whole = len(_fixed(abs(shifted), 0))
-    decimals = max(min(layout.decimals, _FLOAT_DIGITS - whole), 0)
+    decimals = max(min(layout.decimals, digits - whole), 0)
     return _signed(template, decimals, _fixed(shifted, decimals))
 
 
@@ -385,6 +386,6 @@ def numeral(number: int) -> str:
 FUNCTIONS: Final = (
     Function("to_char", (NUMERIC, TEXT), TEXT, numeric_to_text),
     *(Function("to_char", (type_, TEXT), TEXT, integer_to_text) for type_ in (INTEGER, BIGINT)),
-    Function("to_char", (REAL, TEXT), TEXT, float_to_text),
+    Function("to_char", (REAL, TEXT), TEXT, lambda value, template: float_to_text(exact(value), template, REAL_DIGITS)),
     Function("to_char", (FLOAT, TEXT), TEXT, float_to_text),
 )

@@ -73,7 +73,7 @@ def _ordered_uuid(context: _Context, shift: Interval | None = None) -> uuid.UUID
     now, kept = context.present(), context.kept if context.routines is None else context.routines.activation.kept
     steps = kept[_ordered_uuid] = max(microseconds_of(now) * _STEPS // 1_000, kept.get(_ordered_uuid, 0) + 1)
     if shift is not None:
-        if isinstance(then := plus(now, shift), Infinite) or then < EPOCH_UTC:
+        if isinstance(then := plus(now, shift), Infinite) or not 0 <= microseconds_of(then) < 1_000 * 2**48:
             raise DatetimeOverflowError("timestamp out of range for UUID version 7")
         steps += (microseconds_of(then) - microseconds_of(now)) * _STEPS // 1_000
     milliseconds, step = divmod(steps, _STEPS)

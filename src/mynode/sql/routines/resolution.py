@@ -51,6 +51,7 @@ from mynode.sql.binding.typed_calls import TypedCalls
 from mynode.sql.binding.whole_types import collation_of, returning, whole_type
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.functions import json_records, ranges
+from mynode.sql.functions.conversions import CAST_SYMBOL
 from mynode.sql.functions.function import Function, Implementation
 from mynode.sql.functions.registry import choose, is_aggregate, is_function, missing_function, undefined_function
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
@@ -64,6 +65,7 @@ from mynode.sql.routines.data_types import (
     PSEUDO_TYPES,
     TRIGGER,
     DataType,
+    kept_type,
     referenced_type,
     restricting,
     restriction_of,
@@ -662,9 +664,11 @@ def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]], domains: Se
     return Call(typed, call.arguments, wanted.whole)
 
 
-def with_rules_of_row(call: Call) -> Call:
-    """The call of `json_populate_record` or the like, whose rows get the lengths and domains of their type."""
+def with_rules_of_row(call: Call, base: SqlType) -> Call:
+    """The call of `json_populate_record` or the like, whose rows obey the whole type of its argument `base`."""
     function, restrict = call.function, restricting(call.type, current_catalog())
+    if base.domain is not None:
+        restrict = _with_domain(restrict, base)
     if restrict is None or function.rows is None:
         return call if restrict is None else Call(restrict, (call,))
     rows = function.rows
@@ -673,3 +677,11 @@ def with_rules_of_row(call: Call) -> Call:
         return (restrict.implementation(context, row) for row in rows(*arguments))
 
     return Call(replace(function, rows=restricted, takes_context=True), call.arguments)
+
+
+def _with_domain(restrict: Function | None, whole: SqlType) -> Function:
+    def check(context: ExecutionContext, row: Value) -> Value:
+        row = row if restrict is None else restrict.implementation(context, row)
+        return kept_type(whole, context).convert(row, whole.base, context)
+
+    return Function(f"{CAST_SYMBOL}{whole}", (whole.base,), whole.base, check, takes_context=True)

@@ -121,6 +121,8 @@ def plan_alter_table(
             if column.sequence is None or column.identity is Identity.SERIAL:
                 what = f'column "{column.name}" of relation "{table.name}"'
                 raise PrerequisiteStateError(f"{what} is not an identity column", position=change.column.position)
+            if table.partition is not None and partitions.is_inherited(column, table):
+                raise InvalidTableDefinitionError("cannot change identity column of a partition")
             return changed_sequence(tables.catalog.sequences[column.sequence.key], options, tables, "ALTER TABLE")
     in_passes, notices = tuple(sorted(statement.alterations, key=_pass_of)), len(tables.notices)
     if in_passes != statement.alterations and not isinstance(statement, OrderedAlterTable):

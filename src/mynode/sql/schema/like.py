@@ -38,7 +38,8 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
         source = _source(like, tables)
         for index in source.indexes if "indexes" in like.including else ():
             if index.is_ready and not _is_key(index):
-                table = replace(table, indexes=(*table.indexes, _copied(index, source, table, tables)))
+                comment = index.comment if "comments" in like.including else None
+                table = replace(table, indexes=(*table.indexes, _copied(index, source, table, tables, comment)))
         if "comments" in like.including:
             of_columns = {column.name: column.comment for column in source.columns}
             columns = (replace(each, comment=of_columns.get(each.name, each.comment)) for each in table.columns)
@@ -134,7 +135,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
             yield ast.Unique(None, columns, like.position, *modes, named(index.included), index.has_period)
 
 
-def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> Index:
+def _copied(index: Index, source: Table, table: Table, tables: TableNames, comment: str | None) -> Index:
     ordinals = {column.name: ordinal for ordinal, column in enumerate(table.columns)}
 
     def moved(ordinal: int) -> int:
@@ -149,5 +150,5 @@ def _copied(index: Index, source: Table, table: Table, tables: TableNames) -> In
         name=next(name for name in names if table.index(name) is None and not tables.is_taken(table.schema, name)),
         columns=tuple(key if key.expression else replace(key, ordinal=moved(key.ordinal)) for key in index.columns),
         included=tuple(map(moved, index.included)),
-        comment=None,
+        comment=comment,
     )

@@ -41,7 +41,7 @@ from mynode.sql.routines.segments import Rest, Suspension, cannot_end
 from mynode.sql.routines.subtransactions import Subtransaction
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.tokens import split_statements
-from mynode.values.arrays import dimensions
+from mynode.values.arrays import dimensions, lower_bounds, with_bounds
 from mynode.values.padding import spelled
 from mynode.values.portions import joined
 from mynode.values.records import Record
@@ -337,6 +337,8 @@ def for_each(frame: BodyFrame, node: nodes.ForEach, rounds: _Rounds) -> int | No
     parts: list[Any] = [array] if array else []
     for _ in range(depth - node.slice):
         parts = [inner for part in with_pauses(parts) for inner in part]
+    if node.slice and array and type(array) is not tuple:
+        parts = [with_bounds(part, lower_bounds(array)[-node.slice :]) for part in with_pauses(parts)]
     part_type = type_ if node.slice else type_.element.base
 
     def assign(frame: BodyFrame, part: Value) -> None:

@@ -260,7 +260,7 @@ class BodyFrame(Frame):
         pause_if_due()
         copies = self._copies = self._copies or {}
         copies[slot] = (copies.get(slot, 0) + 1) % _COPIES_BEFORE_EXPANDING
-        self.values[slot] = array if copies[slot] else Expanded(array)
+        self.values[slot] = array if copies[slot] or type(array) is not tuple else Expanded(array)
 
     def _whole(self, slot: int) -> Any:
         if type(value := self.values[slot]) is Expanded:
