@@ -9,6 +9,7 @@ from __future__ import annotations
 
 from dataclasses import replace
 from itertools import count
+from typing import Final
 
 import msgpack
 
@@ -48,8 +49,10 @@ from mynode.relation.keys import (
     schemas_range,
 )
 from mynode.relation.names import PUBLIC, is_temporary
-from mynode.relation.roles import SUPERUSER_ID, old_defaults
+from mynode.relation.roles import DATABASE_OWNER, SUPERUSER_ID, old_defaults
 from mynode.relation.schema import FIRST_SCHEMA, Database, Schema
+
+_NEW_PUBLIC: Final = Schema(FIRST_SCHEMA.id, PUBLIC, owner=DATABASE_OWNER, grants=FIRST_SCHEMA.grants)
 
 
 def find_database(transaction: Transaction, name: str) -> DatabaseId:
@@ -91,6 +94,15 @@ def create_database(transaction: Transaction, draft: Database) -> DatabaseId:
     return free
 
 
+def give_public_to_owner(transaction: Transaction, database: DatabaseId) -> None:
+    """Let `public` in a new, empty database belong to whoever owns that database, as in PostgreSQL.
+
+    In older databases, it stays with the superuser: an upgrade must not give anybody more rights.
+    """
+    with transaction.in_database(database):
+        put_object(transaction, _NEW_PUBLIC)
+
+
 def rename_database(transaction: Transaction, database: Database, name: str) -> None:
     """Give a database other than the first another name. Raises `DuplicateDatabaseError`.
 
@@ -113,7 +125,7 @@ def is_empty(catalog: Catalog) -> bool:
     lasting = {name: schema for name, schema in catalog.schemas.items() if not is_temporary(name)}
     objects = (catalog.tables, catalog.views, catalog.sequences, catalog.routines, catalog.internal_tables)
     return (
-        lasting == {PUBLIC: FIRST_SCHEMA}
+        lasting in ({PUBLIC: FIRST_SCHEMA}, {PUBLIC: _NEW_PUBLIC})
         and not (catalog.additions.all() or catalog.publications or catalog.here.default_grants)
         and all(is_temporary(each.schema) for kind in objects for each in kind.values())
     )

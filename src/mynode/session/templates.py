@@ -17,7 +17,7 @@ from mynode.relation.catalog import Catalog, put_role, roles
 from mynode.relation.counter_records import Numbering, SequenceState, counter_key
 from mynode.relation.database_copy import copy_database
 from mynode.relation.database_names import is_alias
-from mynode.relation.databases import create_database, find_database, is_empty, outlasts
+from mynode.relation.databases import create_database, find_database, give_public_to_owner, is_empty, outlasts
 from mynode.relation.definitions import Record
 from mynode.relation.names import is_temporary
 from mynode.relation.roles import OWNERSHIP, Role
@@ -70,6 +70,7 @@ class Template(Frozen):
         transaction, catalog = context.transaction, self.catalog
         target = create_database(transaction, replace(draft, default_grants=self.database.default_grants))
         if catalog is None or is_empty(catalog):
+            give_public_to_owner(transaction, target)
             return ()
         if draft.locale.rules != self.database.locale.rules:
             raise InvalidParameterValueError(
