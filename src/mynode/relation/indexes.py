@@ -15,13 +15,14 @@ the entry of the first, or conflicts with it.
 
 from __future__ import annotations
 
+from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
-from itertools import compress, count, islice
-from typing import NamedTuple
+from itertools import chain, compress, count, islice, repeat
+from typing import Final, NamedTuple
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import empty, in_portions, portions_of, sorted_with_pauses, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
@@ -34,6 +35,13 @@ from mynode.values.key_codec import column_encoder, encode_columns
 from mynode.values.text import format_text
 from mynode.values.types import Row, Value
 lazy from mynode.relation.interval_index import IntervalEntries
+
+_TERM_BYTES: Final = 200
+_POSTING_BYTES: Final = 9
+"""About the memory of a term with its list, and of a row in that list."""
+_ROOMS: Final = 8
+"""Posting lists may take so many times the memory of a write set. The fewer runs they make, the less is merged."""
+_ENTRIES_AT_ONCE: Final = 2_048
 
 
 class IndexTooBigError(ProgramLimitExceededError):
@@ -229,6 +237,10 @@ class IndexEntries:
                 subject=ErrorSubject(self._table.name, constraint=self.index.name),
             )
 
+    def filler(self, transaction: Transaction) -> Filler:
+        """For the rows of a new index, which nothing reads until it is filled."""
+        return Filler(self, transaction)
+
     def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
         key = self._key(row, row_key)
         if self.index.is_unique:
@@ -282,6 +294,20 @@ class IndexEntries:
 
     def _shown(self, row: Row) -> str:
         return shown_columns(self._table, self._columns, [row[ordinal] for ordinal in self._columns])
+
+
+class Filler:
+    """Adds the entries of the rows that are older than their index, in the order of their keys."""
+
+    def __init__(self, entries: IndexEntries, transaction: Transaction) -> None:
+        self._entries, self._transaction = entries, transaction
+
+    def add(self, row: Row, row_key: bytes) -> None:
+        """Like `IndexEntries.add_existing`, but the entries may wait for `flush`."""
+        self._entries.add_existing(self._transaction, row, row_key)
+
+    def flush(self) -> None:
+        """Write the entries that wait."""
 
 
 class _ComputedEntries(IndexEntries):
@@ -420,38 +446,87 @@ class _InvertedEntries(IndexEntries):
         return self._terms
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
-        return self._keys(self.terms(row), row_key)
+        return [key for terms in in_portions(self.terms(row)) for key in self._keys(terms, row_key)]
+
+    def filler(self, transaction: Transaction) -> Filler:
+        return _PostingLists(self, transaction)
 
     def _keys(self, terms: Iterable[bytes], row_key: bytes) -> list[bytes]:
         prefix, suffix = self.prefix, row_key[ROW_PREFIX_BYTES:]
-        keys = [prefix + term + suffix for term in with_pauses(terms)]
-        if len(longest := max(keys, key=len, default=b"")) > MAX_KEY_BYTES:
-            raise self._too_long(longest)
+        return self.checked([prefix + term + suffix for term in terms])
+
+    def checked(self, keys: list[bytes]) -> list[bytes]:
+        """The keys of these entries. Raises `ProgramLimitExceededError`."""
+        if max(map(len, keys), default=0) > MAX_KEY_BYTES:
+            raise self._too_long(max(keys, key=len))
         return keys
 
+    def _write(self, transaction: Transaction, terms: Collection[bytes], row_key: bytes, value: bytes | None) -> None:
+        for portion in in_portions(terms) if terms else ():
+            transaction.writes.put_all(self._keys(portion, row_key), [value] * len(portion))
+
     def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
-        for key in with_pauses(self.keys(row, row_key)):
-            transaction.put(key, row_key)
+        self._write(transaction, self.terms(row), row_key, row_key)
         return True
 
     def remove(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
-        for key in with_pauses(self.keys(row, row_key)):
-            transaction.delete(key)
+        self._write(transaction, self.terms(row), row_key, None)
+
+    @property
+    def takes_changes(self) -> bool:
+        return self.index.is_ready
+
+    def change_all(
+        self, transaction: Transaction, old: Sequence[Row], new: Sequence[Row], row_keys: Sequence[bytes]
+    ) -> None:
+        for each in with_pauses(zip(old, new, row_keys, strict=True)):
+            self.change(transaction, *each)
 
     def change(self, transaction: Transaction, old: Row, new: Row, row_key: bytes) -> bool:
         """Only the entries that differ are written. During a build, the old row may lack its entries."""
         if self.index.is_ready and not self.differs(old, new):
             return False
         before, after = self.terms(old), self.terms(new)
-        for key in with_pauses(self._keys((term for term in before if term not in after), row_key)):
-            transaction.delete(key)
-        added = (term for term in after if term not in before or not self.index.is_ready)
-        for key in with_pauses(self._keys(added, row_key)):
-            transaction.put(key, row_key)
+        self._write(transaction, _without(before, after), row_key, None)
+        self._write(transaction, _without(after, before) if self.index.is_ready else after, row_key, row_key)
         return False
 
     def differs(self, old: Row, new: Row) -> bool:
         return any(exact(old[ordinal]) != exact(new[ordinal]) for ordinal in self.inputs)
+
+
+class _PostingLists(Filler):
+    """Gathers the rows of each term. Only the terms need sorting, and an entry waits in a tenth of the memory."""
+
+    def __init__(self, entries: _InvertedEntries, transaction: Transaction) -> None:
+        super().__init__(entries, transaction)
+        self._inverted, self._size_bytes = entries, 0
+        self._lists: defaultdict[bytes, list[bytes]] = defaultdict(list)
+
+    def add(self, row: Row, row_key: bytes) -> None:
+        lists, terms = self._lists, self._inverted.terms(row)
+        known = len(lists)
+        for portion in in_portions(terms):
+            for term in portion:
+                lists[term].append(row_key)
+        self._size_bytes += (len(lists) - known + 1) * _TERM_BYTES + len(row_key) + len(terms) * _POSTING_BYTES
+        if self._size_bytes > _ROOMS * self._transaction.writes.room_bytes:
+            self.flush()
+
+    def flush(self) -> None:
+        prefix, writes = self._inverted.prefix, self._transaction.writes
+        terms = sorted_with_pauses(self._lists)
+        heads = chain.from_iterable(repeat(prefix + term, len(self._lists[term])) for term in terms)
+        for row_keys in portions_of(chain.from_iterable(map(self._lists.__getitem__, terms)), _ENTRIES_AT_ONCE):
+            keys = [head + row_key[ROW_PREFIX_BYTES:] for row_key, head in zip(row_keys, heads, strict=False)]
+            writes.put_all(self._inverted.checked(keys), row_keys)
+        empty(terms)
+        empty(self._lists)
+        self._size_bytes = 0
+
+
+def _without(terms: Collection[bytes], others: Collection[bytes]) -> list[bytes]:
+    return [term for portion in in_portions(terms) for term in portion if term not in others]
 
 
 def entries_of(table: Table, index: Index) -> IndexEntries:

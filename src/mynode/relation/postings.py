@@ -36,6 +36,7 @@ _MOST_LISTS: Final = 1_000
 _MOST_PROBES: Final = 4
 """How many other parts an `_AllOf` asks about each row of its rarest part. The commoner ones rarely rule a row out."""
 _FEW_ROWS: Final = 8
+_ENTRIES_AHEAD: Final = 128
 _ENTRIES_PER_LOOKUP: Final = 16
 """Walking so many entries takes about as long as looking up one."""
 
@@ -97,7 +98,11 @@ class _Term(Frozen):
         return transaction.view.tree.estimated_count(self.key, self.key + ABOVE)
 
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
-        return map(itemgetter(1), transaction.scan(self.key, self.key + ABOVE))
+        low, high = self.key, self.key + ABOVE
+        if transaction.record_reads:  # Reading ahead would conflict with more writers.
+            return map(itemgetter(1), transaction.scan(low, high))
+        runs = transaction.scan_runs(low, high, first=_FEW_ROWS, longest=_ENTRIES_AHEAD)
+        return chain.from_iterable(map(itemgetter(1), runs))
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:
         pause_if_due()
@@ -159,11 +164,13 @@ class _AtLeast(Frozen):
     def rows(self, transaction: Transaction) -> Iterator[bytes]:
         parts = _rarest_first(transaction, self.parts) if self.count > 1 else self.parts
         merged = max(len(parts) - self.count + 1, 0)
-        found = _counted(merge(*(part.rows(transaction) for part in parts[:merged])))
+        found = merge(*(part.rows(transaction) for part in parts[:merged]))
         if self.count == 1:
-            yield from map(itemgetter(0), found)
+            for row, _ in groupby(found):
+                pause_if_due()
+                yield row
             return
-        for batch in _in_batches(transaction, found):
+        for batch in _in_batches(transaction, _counted(found)):
             yield from _with_enough(transaction, dict(batch), parts[merged:], self.count)
 
     def keep(self, transaction: Transaction, rows: list[bytes]) -> list[bytes]:

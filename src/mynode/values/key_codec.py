@@ -158,6 +158,12 @@ def encode_values(values: Sequence[Value]) -> list[bytes]:
     return _encode_all(b"", values, encode_value)
 
 
+def encode_byteas(prefix: bytes, values: Iterable[bytes]) -> list[bytes]:
+    """The prefix followed by `encode_value` of each of the values."""
+    head = prefix + _BYTEA
+    return [head + value.replace(b"\0", b"\0\xff") + b"\0" for value in values]
+
+
 def _encode_all(prefix: bytes, values: Sequence[Any], encode: Callable[[Value], bytes]) -> list[bytes]:
     """The prefix followed by each of the values, as a `column_encoder` encodes it. Faster for the usual types."""
     if encode in _DESCENDING and None not in values:

@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Collection, Iterable
 from typing import Any, Final
 
-from mynode.base.pausing import with_pauses
+from mynode.base.pausing import portions_of
 from mynode.relation.postings import NOTHING, Search, all_of, any_of
 from mynode.relation.schema import Index, Table
 from mynode.sql.binding.index_expressions import column_types
@@ -20,6 +20,7 @@ lazy from mynode.sql.text_search import terms as text_search_terms
 
 _EMPTY: Final = b""
 """The term of an empty array, which every array contains."""
+_TERMS_AT_ONCE: Final = 256
 
 
 def _of_array(array: tuple[Any, ...]) -> Iterable[bytes]:
@@ -74,9 +75,12 @@ def _of_other_packages() -> dict[str, Terms]:
 def term_finder(table: Table, index: Index) -> Callable[[Row], Collection[bytes]]:
     """A function from the values of the index's columns to their encoded terms."""
     classes = classes_of(table, index)
-    return lambda values: {
-        encoded(ordinal, term): None
-        for ordinal, (value, terms) in enumerate(zip(values, classes, strict=True))
-        if value is not None
-        for term in with_pauses(terms.of_value(value))
-    }
+
+    def find(values: Row) -> Collection[bytes]:
+        found: dict[bytes, None] = {}
+        for ordinal, (value, terms) in enumerate(zip(values, classes, strict=True)):
+            for portion in () if value is None else portions_of(terms.of_value(value), _TERMS_AT_ONCE):
+                found |= dict.fromkeys(encoded(ordinal, portion))
+        return found
+
+    return find

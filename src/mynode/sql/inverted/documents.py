@@ -10,19 +10,25 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
 from decimal import Decimal
+from functools import lru_cache
 from hashlib import blake2b
 from itertools import permutations
 from typing import Final
 
+from mynode.base.limits import PORTION
 from mynode.relation.postings import EVERYTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import Column, Finder, Terms
+from mynode.values import short_json
 from mynode.values.arrays import elements
 from mynode.values.documents import Jsonb
 from mynode.values.json_paths import Node, parsed
-from mynode.values.json_texts import quoted, tokens
+from mynode.values.json_texts import keyed_tokens, quoted
 from mynode.values.numeric_keys import encode_numeric
 
 _HASH_BYTES: Final = 8
+_RECENT_MEMBERS: Final = 4_096
+_SHORT_CHARS: Final = 100
+"""The documents of a table repeat their keys and most of their short values, so these are not hashed again."""
 
 
 def _step(path: bytes, part: bytes) -> bytes:
@@ -38,23 +44,48 @@ def _key(token: str) -> bytes:
     return b"k" + token.encode()
 
 
-def _terms(document: Jsonb, *, with_keys: bool) -> Iterator[bytes]:
-    around = [b""]
+def _member(parent: bytes, key: str, token: str) -> bytes:
+    """The path of an array or object, or the term of a scalar. It has this key, if any, below the path `parent`."""
+    path = _step(parent, key.encode()) if key else parent
+    return path if token in "[{" else _scalar(path, token)
+
+
+_recent_member: Final = lru_cache(_RECENT_MEMBERS)(_member)
+
+
+def _terms(document: Jsonb, *, with_keys: bool) -> Iterable[bytes]:
+    """An object has the terms of its members. An update leaves most of these as they were."""
+    text = document.text
+    if len(text) > PORTION or (members := short_json.members(text)) is None:
+        return _walked(text, with_keys)
+    terms: list[bytes] = []
+    for key, raw in members.items():
+        is_short = len(key) + len(raw) <= _SHORT_CHARS
+        terms += (_recent_terms if is_short else _terms_of_member)(key, bytes(raw), with_keys)
+    return terms
+
+
+def _terms_of_member(key: str, value: bytes, with_keys: bool) -> tuple[bytes, ...]:
+    return tuple(_walked(f"{{{quoted(key)}: {value.decode()}}}", with_keys))
+
+
+_recent_terms: Final = lru_cache(_RECENT_MEMBERS)(_terms_of_member)
+
+
+def _walked(text: str, with_keys: bool) -> Iterator[bytes]:
+    around, is_object = [b""], text[0] == "{"
     """The paths of the open arrays and objects."""
-    path = b""
-    for token, is_key in tokens(document.text):
-        if token in ("[", "{"):
-            around.append(path)
-        elif token in ("]", "}"):
+    for key, token in keyed_tokens(text):
+        if token in "]}":
             around.pop()
-            path = around[-1]
+            continue
+        if with_keys and len(around) <= 2 and (name := key if is_object else token).startswith('"'):
+            yield _key(name)
+        found = (_recent_member if len(key) + len(token) <= _SHORT_CHARS else _member)(around[-1], key, token)
+        if token in "[{":
+            around.append(found)
         else:
-            if with_keys and len(around) <= 2 and token[0] == '"' and (is_key or document.text[0] != "{"):
-                yield _key(token)
-            if is_key:
-                path = _step(around[-1], token.encode())
-            else:
-                yield _scalar(path, token)
+            yield found
 
 
 def _keys(column: Column, keys: tuple[str | None, ...]) -> Iterable[Search]:
@@ -92,7 +123,9 @@ def _leads_to(column: Column, node: Node, current: bytes = b"", scalar: str | No
 
 def _class(*, with_keys: bool) -> Terms:
     def contains(column: Column, document: Jsonb) -> Search:
-        return all_of(map(column.has, _terms(document, with_keys=with_keys)))
+        """Most rows have the same keys, so these are searched only for a document without scalars."""
+        scalars = list(_terms(document, with_keys=False))
+        return all_of(map(column.has, scalars or _terms(document, with_keys=with_keys)))
 
     finders: dict[tuple[str, int], Finder] = {
         ("@>", 0): contains,

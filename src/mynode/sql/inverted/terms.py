@@ -17,17 +17,16 @@ from zlib import crc32
 from mynode.base.frozen import Frozen
 from mynode.relation.postings import Search, with_prefix, with_term
 from mynode.sql.execution.context import ExecutionContext
-from mynode.values.key_codec import encode_value
+from mynode.values.key_codec import encode_byteas
 
 LONGEST: Final = 120
 """The bytes of a term that are kept."""
 
 
-def encoded(column: int, term: bytes) -> bytes:
-    """The part of an entry's key for a term of the column with this ordinal in the index."""
-    if len(term) > LONGEST:
-        term = term[:LONGEST] + crc32(term).to_bytes(4)
-    return bytes((column + 1,)) + encode_value(term)
+def encoded(column: int, terms: Iterable[bytes]) -> list[bytes]:
+    """The part of an entry's key for each term of the column with this ordinal in the index."""
+    cut = [term if len(term) <= LONGEST else term[:LONGEST] + crc32(term).to_bytes(4) for term in terms]
+    return encode_byteas(bytes((column + 1,)), cut)
 
 
 class Column(Frozen):
@@ -39,11 +38,11 @@ class Column(Frozen):
 
     def has(self, term: bytes) -> Search:
         """The rows with this term."""
-        return with_term(self.prefix + encoded(self.ordinal, term))
+        return with_term(self.prefix + encoded(self.ordinal, [term])[0])
 
     def has_prefix(self, start: bytes) -> Search:
         """The rows with a term that begins like this. Both must be UTF-8."""
-        return with_prefix(self.prefix + encoded(self.ordinal, start[:LONGEST])[:-1])
+        return with_prefix(self.prefix + encoded(self.ordinal, [start[:LONGEST]])[0][:-1])
 
 
 Finder: TypeAlias = Callable[..., Search]
