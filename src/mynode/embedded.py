@@ -31,7 +31,7 @@ class EmbeddedStream:
 
     async def send(self, requests: Sequence[RelayRequest]) -> None:
         self._connection.submit([each for each in requests if isinstance(each, SessionRequest)])
-        await trio.lowlevel.checkpoint()
+        await trio.lowlevel.checkpoint_if_cancelled()
 
     async def receive(self) -> Sequence[StatementReply]:
         replies = await self._connection.replies()

@@ -106,7 +106,7 @@ def _are_values(parameters: Sequence[object]) -> TypeGuard[Sequence[Value]]:
 def _checked_value(value: Value, number: int) -> tuple[Value, int]:
     # No subclasses arrive here, and comparing types takes half the time of a `match`.
     if type(value) is str:
-        return value, _text_bytes(value, f"parameter {number}")
+        return value, len(value) if value.isascii() else _text_bytes(value, f"parameter {number}")
     if type(value) is int:
         if not -(2**63) <= value < 2**63:
             raise NumericOutOfRangeError(f"parameter {number} is out of range for type bigint")

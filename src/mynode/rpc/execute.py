@@ -17,11 +17,11 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolati
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S, MAX_EXECUTE_BYTES, MAX_PARAMETERS
 from mynode.base.sql_errors import FeatureNotSupportedError, ProgramLimitExceededError
 from mynode.rpc.bridge import in_trio
-from mynode.rpc.generated.mynode.v1 import Column, ExecuteRequest, ExecuteResponse
+from mynode.rpc.generated.mynode.v1 import ExecuteRequest
 from mynode.rpc.generated.mynode.v1 import Value as ProtoValue
-from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimited, field_tag, varint
+from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimited, field_tag, unless_default, varint
 from mynode.rpc.session_codec import MAX_NUMBER, SESSION_ID_BYTES
-from mynode.session.api import Row, StatementReply, StatementRequest, TransactionStatus, Value
+from mynode.session.api import ColumnInfo, Completion, Row, StatementReply, StatementRequest, TransactionStatus, Value
 from mynode.session.signals import UNASKED
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
@@ -102,7 +102,7 @@ def _python_value(value: ProtoValue) -> Value:
 
 async def _collect(connection: ClientConnection) -> Encoded:
     """Combine all replies to the statement in one message."""
-    columns: list[Column] = []
+    columns: list[ColumnInfo] = []
     rows = bytearray()
     is_listening = False
     while replies := await connection.replies():
@@ -114,8 +114,8 @@ async def _collect(connection: ClientConnection) -> Encoded:
                 continue
             if reply.state is not None or (is_listening and reply.is_final):
                 raise _not_lasting(reply)
-            columns.extend(Column(name=column.name, type=column.type_name) for column in reply.columns or ())
-            changes = [result_padding(column.type) for column in columns]
+            columns += reply.columns or ()
+            changes = [result_padding(column.type_name) for column in columns]
             rows += encode_rows(changed_rows(reply.rows, changes) if any(changes) else reply.rows)
             if len(rows) > MAX_EXECUTE_BYTES:
                 raise _too_large(reply)
@@ -124,13 +124,7 @@ async def _collect(connection: ClientConnection) -> Encoded:
                     "a single call cannot begin a transaction", hint="Use the streaming call SqlService.Session."
                 )
             if reply.completion is not None:
-                head = ExecuteResponse(
-                    columns=columns,
-                    command_tag=reply.completion.tag,
-                    rows_affected=reply.completion.rows_affected,
-                    version=reply.version,
-                )
-                return Encoded(head.SerializeToString() + rows)
+                return Encoded(_encode_head(columns, reply.completion, reply.version) + rows)
     raise OutcomeUnknownError("the node stopped before the statement was answered: it may have been executed")
 
 
@@ -159,6 +153,19 @@ _FLOAT: Final = struct.Struct("<Bd")
 _FLOAT_TAG: Final = field_tag(4, FIXED64)
 _TEXT_FIELD: Final = 5
 _BLOB_FIELD: Final = 6
+
+
+def _encode_head(columns: Iterable[ColumnInfo], completion: Completion, version: int) -> bytes:
+    """Encode the other fields of `ExecuteResponse`, by their numbers in sql.proto."""
+    described = [unless_default(1, each.name.encode()) + unless_default(2, each.type_name.encode()) for each in columns]
+    return b"".join(
+        [
+            *[delimited(1, column) for column in described],
+            unless_default(3, completion.tag.encode()),
+            unless_default(4, completion.rows_affected),
+            unless_default(5, version),
+        ]
+    )
 
 
 def encode_rows(rows: Iterable[Row]) -> bytes:

@@ -76,7 +76,7 @@ def delimited(field: int, value: bytes) -> bytes:
     return b"%c%b%b" % (field << 3 | DELIMITED, varint(len(value)), value)
 
 
-def _unless_default(field: int, value: int | bytes) -> bytes:
+def unless_default(field: int, value: int | bytes) -> bytes:
     """Encode a field, unless it has its default value (0 or empty)."""
     if not value:
         return b""
@@ -121,10 +121,8 @@ class ErrorDetailCodec(StatusDetailsCodecBase):
     """
 
     def encode(self, status: Status, message: str | None, details: ErrorDetail) -> bytes:
-        packed = _unless_default(1, ERROR_DETAIL_URL.encode()) + _unless_default(2, details.SerializeToString())
-        return (
-            _unless_default(1, status.value) + _unless_default(2, (message or "").encode()) + _unless_default(3, packed)
-        )
+        packed = unless_default(1, ERROR_DETAIL_URL.encode()) + unless_default(2, details.SerializeToString())
+        return unless_default(1, status.value) + unless_default(2, (message or "").encode()) + unless_default(3, packed)
 
     def decode(self, status: Status, message: str | None, data: bytes) -> None:
         return None

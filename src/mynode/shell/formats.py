@@ -13,31 +13,41 @@ from __future__ import annotations
 
 import json
 import math
-from collections.abc import Callable, Iterator, Sequence
+import re
+from collections.abc import Iterator, Sequence
 from decimal import Decimal
+from itertools import batched
 from typing import Any, Final, Literal, TypeAlias
 
 from mynode.client.result import Result
 from mynode.session.api import Value
-from mynode.shell.values import value_text
+from mynode.shell.spreadsheets import Formulas
+from mynode.shell.values import column_texts, value_text
 
 Format: TypeAlias = Literal["table", "csv", "json", "markdown"]
 
+_ROWS_AT_ONCE: Final = 1_000
+_NEEDS_QUOTES: Final = re.compile(r'[,"\n\r]')
 
-def csv_lines(result: Result, cell: Callable[[str], str] = str) -> Iterator[str]:
-    """CSV by RFC 4180, but with line feeds only. Fields are quoted only where necessary.
 
-    `cell` can change their texts.
-    """
-    yield ",".join(_csv_field(cell(column.name)) for column in result.columns)
-    for row in result.rows:
-        yield ",".join("" if value is None else _csv_field(cell(value_text(value))) for value in row)
+def csv_lines(result: Result, formulas: Formulas | None = None) -> Iterator[str]:
+    """CSV by RFC 4180, but with line feeds only. Fields are quoted only where necessary. `formulas` sees them."""
+    yield ",".join(_csv_fields([column.name for column in result.columns], formulas))
+    for rows in batched(result.rows, _ROWS_AT_ONCE, strict=False):
+        columns = [_csv_fields(column_texts(values), formulas) for values in zip(*rows, strict=True)]
+        yield from map(",".join, zip(*columns, strict=True))
+
+
+def _csv_fields(texts: Sequence[str | None], formulas: Formulas | None) -> list[str]:
+    if formulas is not None:
+        texts = formulas.cells(texts)
+    if "" in texts or _NEEDS_QUOTES.search("".join(filter(None, texts))):
+        return ["" if text is None else _csv_field(text) for text in texts]
+    return [text or "" for text in texts]
 
 
 def _csv_field(text: str) -> str:
-    if text and not any(character in text for character in ',"\n\r'):
-        return text
-    return '"' + text.replace('"', '""') + '"'
+    return text if text and not _NEEDS_QUOTES.search(text) else '"' + text.replace('"', '""') + '"'
 
 
 def json_lines(result: Result) -> Iterator[str]:

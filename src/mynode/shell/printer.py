@@ -78,7 +78,7 @@ class Printer:
         if self.format == "table":
             return (record_parts if self.is_expanded else table_parts)(self._console, result)
         if self.format == "csv":
-            lines = csv_lines(result, self.formulas.cell)
+            lines = csv_lines(result, self.formulas)
         else:
             lines = (json_lines if self.format == "json" else markdown_lines)(result)
         slices = iter(lambda: list(islice(lines, ROWS_PER_PART)), [])

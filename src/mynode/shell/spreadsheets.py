@@ -7,6 +7,7 @@ the data, so it needs the option `--spreadsheet`; without it, the user only gets
 from __future__ import annotations
 
 import re
+from collections.abc import Sequence
 from typing import Final
 
 _FORMULA: Final = re.compile(r"[\t\r]|\s*+(?![-+]?\d++\.?\d*+(?:[eE][-+]?\d+)?\Z)[-+=@\uff0b\uff0d\uff1d\uff20]")
@@ -34,6 +35,12 @@ class Formulas:
             return f"'{text}"
         self._first = self._first or text[:_LONGEST_SHOWN]
         return text
+
+    def cells(self, texts: Sequence[str | None]) -> Sequence[str | None]:
+        """Like `cell` for each text; None stays None."""
+        if all(text[0].isalnum() for text in texts if text):
+            return texts
+        return [text and self.cell(text) for text in texts]
 
     def warning(self) -> str | None:
         """The warning, once, if a formula was written as it is."""

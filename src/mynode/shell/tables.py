@@ -19,7 +19,7 @@ from mynode.base.process.standard_streams import ESCAPES
 from mynode.client.result import Result
 from mynode.session.api import Value
 from mynode.shell.formats import is_number
-from mynode.shell.values import value_text, visible
+from mynode.shell.values import column_texts, value_text, visible
 
 NULL_TEXT = "NULL"
 ROWS_PER_PART: Final = 1_000
@@ -51,12 +51,12 @@ def table_parts(console: Console, result: Result) -> Iterator[str]:
     spell = _speller(console)
     names = [spell(column.name) for column in result.columns]
     widths = [_width(name) for name in names]
-    rows: list[list[_Cell]] = []
+    rows: list[Sequence[_Cell]] = []
     for start in range(0, len(result.rows), ROWS_PER_PART):
-        part = [[_cell(value, spell) for value in row] for row in result.rows[start : start + ROWS_PER_PART]]
-        columns = zip(*part, strict=True)
-        widths = [max(width, *map(_width, column)) for width, column in zip(widths, columns, strict=False)]
-        rows += part
+        part = zip(*result.rows[start : start + ROWS_PER_PART], strict=True)
+        columns = [[text and spell(text) for text in column_texts(values)] for values in part]
+        widths = [max(width, *map(_width, column)) for width, column in zip(widths, columns, strict=True)]
+        rows += zip(*columns, strict=True)
         yield ""
     drawing = _Drawing(
         console, _fitted(widths, console.width), [is_number(column.type_name) for column in result.columns]
@@ -117,7 +117,7 @@ class _Drawing:
         names_row = self._lines([self._folded(name, width) for name, width in self._sized(names)], _BOLD)
         return f"{self._box.get_top(padded)}\n{names_row}{self._box.get_row(padded, 'head')}\n"
 
-    def row(self, cells: list[_Cell]) -> str:
+    def row(self, cells: Sequence[_Cell]) -> str:
         """One row of the table: several lines if a cell is wrapped or contains line ends."""
         return self._lines([self._folded(cell, width) for cell, width in self._sized(cells)], None)
 

@@ -2,16 +2,22 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from typing import Any
 
 from mynode.client.plain_values import plain_value
 from mynode.session.api import Value
-from mynode.values.text import format_text
+from mynode.values.text import format_text, format_texts
 
 
 def value_text(value: Value | list[Any]) -> str:
     """The value as SQL writes it, with all significant digits of floats; an empty string for NULL."""
     return "" if value is None else format_text(plain_value(value) if isinstance(value, list) else value)
+
+
+def column_texts(values: Sequence[Value]) -> list[str | None]:
+    """Like `value_text` for each value, but faster; None stays None."""
+    return format_texts(list(map(plain_value, values)) if list in map(type, values) else values)
 
 
 def visible(text: str) -> str:

@@ -297,6 +297,13 @@ def format_text(value: Value) -> str:
     return _writer(kind)(value)
 
 
+def format_texts(values: Sequence[Value]) -> list[str | None]:
+    """`format_text` for each value of a column; None stays None."""
+    kinds: set[type] = set(map(type, values)) - {type(None)}
+    write = _writer(*kinds) if len(kinds) == 1 else format_text
+    return [None if value is None else write(value) for value in values]
+
+
 def _array_text(array: tuple[Any, ...]) -> str:
     return short_array_text(array) or _float_array(FLOAT_DIGITS, array) or format_array(array, format_text)
 
