@@ -43,6 +43,31 @@ def replace_value(db: System) -> None:
     db.ask("SELECT max(md5(body)) FROM page WHERE id <= 100")
 
 
+def read_pages(db: System) -> None:
+    """Twenty rows at a time."""
+    db.need(_pages)
+    with db.timed():
+        for key in keys(db, 50, _ROWS):
+            db.ask("SELECT * FROM page WHERE id >= %s ORDER BY id LIMIT 20", key, prepare=True)
+
+
+def search_values(db: System) -> None:
+    db.need(_pages)
+    with db.timed():
+        for word in ("abcde", "12345", "f00ba"):
+            db.ask("SELECT count(*) FROM page WHERE strpos(body, %s) > 0", word)
+
+
+def load(db: System) -> None:
+    rows = [(number, _text(db.random)) for number in range(db.size(_ROWS // 2))]
+    db.execute("CREATE TABLE upload (id int PRIMARY KEY, body text)")
+    with db.timed(), db.connection.cursor().copy("COPY upload FROM STDIN") as copy:
+        for row in rows:
+            copy.write_row(row)
+    db.ask("SELECT sum(length(body)) FROM upload")
+    db.execute("DROP TABLE upload")
+
+
 def _text(random: Random) -> str:
     return random.randbytes(10_000).hex()
 

@@ -19,6 +19,7 @@
 |        |         | infinite intervals; values of `pg_lsn` and `ltree`; SQL/JSON in definitions                  |
 |        |         | dates and timestamps before the year 1 and after 9999; arrays with other lower bounds than 1 |
 |        |         | TABLESAMPLE in definitions; the list of taken ids (`mvcc.taken_ids`)                         |
+|        |         | long values apart from their rows (`relation.long_values`)                                   |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, and writes the format
 that `mvcc.cluster_version` names.

@@ -58,8 +58,8 @@ def run_check(path: Path) -> int:
 
 
 def check_disk(disk: Disk) -> DirectoryCheck:
-    """Check the raft log, the page file, that the log continues where the tree ends, and that indexes match their
-    tables.
+    """Check the raft log, the page file, that the log continues where the tree ends, and that indexes and long values
+    match their tables.
 
     Raises:
         DiskError: the disk failed.

@@ -7,22 +7,22 @@ it.
 A leaf gets them once readers have spent about as much on decoding its rows as keeping all would cost. So an export
 uses no memory here, and a leaf that changes all the time, or of which only one row is wanted, wastes little work.
 
-Long values are kept too, and count for `base.intake` as if they were read. But if the rows of a leaf are longer than
-`_LONGEST_MEAN_BYTES` on average, they are kept without their long columns, for the scans that do not use these.
+Rows that are too long for their leaf are kept too, up to `_LONGEST_MEAN_BYTES` on average. They count for `base.intake`
+as if they were read.
 """
 
 from __future__ import annotations
 
 from bisect import bisect_left, bisect_right
 from collections import OrderedDict
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
 from operator import countOf, itemgetter
 from typing import Any, Final, TypeAlias
 from weakref import ref
 
 from mynode.base import intake
-from mynode.base.limits import DECODED_ROWS_BYTES, KIB, MIB
+from mynode.base.limits import DECODED_ROWS_BYTES, KIB
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.storage.nodes import MAX_PART_BYTES, KeptRows, Leaf, Record
@@ -33,8 +33,6 @@ Run: TypeAlias = tuple[list[bytes], list[Any]]
 """Keys and their values, in parallel lists."""
 Part: TypeAlias = tuple[list[bytes], list[Any], bool]
 """A `Run` from one leaf, and whether it is decoded."""
-Shorten: TypeAlias = Callable[[bytes, int], tuple[bytes, Iterable[int]]]
-"""Cuts a value down to about so many bytes, by putting NULL into its long slots. Also returns these slots."""
 Search: TypeAlias = Callable[[Leaf], int]
 """Returns 0 if a scan must read the leaf. Otherwise it is skipped, at this cost; see `relation.leaf_search`."""
 
@@ -43,7 +41,6 @@ _FULL_COST: Final = 3
 _MANY_LOOKUPS: Final = _FULL_COST * FAN_OUT
 _UNSEARCHED_ROWS: Final = 200
 _LONGEST_MEAN_BYTES: Final = 16 * KIB
-_MOST_LEAF_BYTES: Final = 16 * MIB
 """Few look-ups can make a leaf due, so reading its long values must not take long."""
 _REFUSALS_PER_EVICTION: Final = 8
 """A full cache changes slowly. Otherwise, scans of a larger table would evict all rows before using them again."""
@@ -56,18 +53,16 @@ class Decoder:
     Attributes:
         is_slow: decoding a row takes about as long as finding it, or longer. Only then do look-ups fill the cache.
         search: called only once a scan has returned rows, since empty parts before these are taken for deleted rows.
-        ignored: the slots that may be NULL instead of their values.
     """
 
     cache: RowCache
     decode_used: Decode
     is_slow: bool = True
     search: Callable[[], Search | None] | None = None
-    ignored: Set[int] = frozenset()
 
     def searching(self, search: Callable[[], Search | None] | None) -> Decoder:
         """The same with this `search`."""
-        return Decoder(self.cache, self.decode_used, self.is_slow, search, self.ignored)
+        return Decoder(self.cache, self.decode_used, self.is_slow, search)
 
     def decode(self, values: Sequence[bytes]) -> list[Any]:
         """The rows for values of any length."""
@@ -110,11 +105,11 @@ class Decoder:
                     leaf.decoded = known + (_FULL_COST if long else cost)
                 elif may_admit and not kept:
                     kept, may_admit = self.cache.after_lookups(leaf, table), False
-                if kept and (not kept[2] or kept[2] <= self.ignored):
-                    near, rows, missing = kept
+                if kept:
+                    near, rows = kept
                     slot = bisect_right(near, key) - 1
                     items.append(rows[slot] if near and near[slot] == key else None)
-                    if long and not missing:
+                    if long:
                         intake.read_bytes += long.length
                         if (size_bytes := size_bytes + long.length) > MAX_PART_BYTES:
                             return self.decode_remaining(items)
@@ -144,17 +139,17 @@ class Decoder:
             elif first < end:
                 count, low = end - first, leaf.keys[first]
                 kept = self.cache.rows_of(leaf, low[:TABLE_BYTES], cost * (count if count < wanted else wanted))
-                if leaf.long and not (kept and kept[2] <= self.ignored):
+                if leaf.long and not kept:
                     wanted += count
                     yield from _with_long_values(leaf, first, end, -1 if reverse else 1)
                     continue
-                keys, items = kept[:2] if kept else _live(leaf.keys[first:end], leaf.records[first:end])
+                keys, items = kept or _live(leaf.keys[first:end], leaf.records[first:end])
                 if kept and count < len(leaf.keys):
                     start, stop = first, end
                     if len(keys) < len(leaf.keys):  # The leaf also has deleted rows, or those of other tables.
                         start, stop = bisect_left(keys, low), bisect_right(keys, leaf.keys[end - 1])
                     keys, items = keys[start:stop], items[start:stop]
-                if leaf.long and kept and not kept[2]:
+                if leaf.long:
                     intake.read_bytes += _long_bytes(leaf, keys)
                 wanted += len(keys)
                 yield (keys[::-1], items[::-1], kept is not None) if reverse else (keys, items, kept is not None)
@@ -205,12 +200,8 @@ def _live(keys: list[bytes], records: list[Record]) -> Run:
     return keys, values
 
 
-def _whole(value: bytes, _most_bytes: int) -> tuple[bytes, Iterable[int]]:
-    return value, ()
-
-
 class RowCache:
-    """Decides which leaves keep their rows. Kept rows have all their columns decoded, or left out.
+    """Decides which leaves keep their rows. Kept rows have all their columns decoded.
 
     Attributes:
         decode: converts values to immutable rows. A row must depend only on the bytes of its value.
@@ -218,12 +209,11 @@ class RowCache:
         kept_bytes: how much they take.
     """
 
-    def __init__(self, decode: Decode, size_of: Callable[[list[Any]], int], shorten: Shorten = _whole) -> None:
+    def __init__(self, decode: Decode, size_of: Callable[[list[Any]], int]) -> None:
         self.decode = decode
         self.limit_bytes = DECODED_ROWS_BYTES
         self.kept_bytes = 0
         self._size_of = size_of
-        self._shorten = shorten
         self._sizes: OrderedDict[ref[Leaf], int] = OrderedDict()
         self._refusals = 0
 
@@ -254,38 +244,23 @@ class RowCache:
         own = slice(bisect_left(leaf.keys, table), bisect_right(leaf.keys, table, key=itemgetter(slice(TABLE_BYTES))))
         keys, values = _live(leaf.keys[own], leaf.records[own])
         long_bytes = _long_bytes(leaf, keys)
-        if not long_bytes:
-            rows, missing = self.decode(values), frozenset[int]()
-        elif long_bytes <= _LONGEST_MEAN_BYTES * len(keys):
-            rows, missing = self._one_by_one(leaf, keys, values, _whole)
-        elif long_bytes <= _MOST_LEAF_BYTES:
-            rows, missing = self._one_by_one(leaf, keys, values, self._shorten)
-        else:
+        if long_bytes > _LONGEST_MEAN_BYTES * len(keys):
             return None
-        leaf.decoded = known = {**others, table: (keys, rows, missing)}
+        if long := leaf.long:
+            values = [long[key].read() if key in long else value for key, value in zip(keys, values, strict=True)]
+        leaf.decoded = known = {**others, table: (keys, self.decode(values))}
         size, entry = sum(self._size_in(leaf, kept) for kept in known.values()), ref(leaf, self._forget)
         self._forget(entry)  # It may be there for another table, or from another thread.
         self._sizes[entry] = size
         self.kept_bytes += size
         return known[table]
 
-    def _one_by_one(
-        self, leaf: Leaf, keys: list[bytes], values: list[bytes], shorten: Shorten
-    ) -> tuple[list[Any], frozenset[int]]:
-        long, rows, missing = leaf.long or {}, [], set[int]()
-        for key, value in zip(keys, values, strict=True):
-            pause_if_due()
-            short, slots = shorten(long[key].read() if key in long else value, _LONGEST_MEAN_BYTES)
-            rows += self.decode((short,))
-            missing.update(slots)
-        return rows, frozenset(missing)
-
     def _size_in(self, leaf: Leaf, kept: KeptRows) -> int:
-        keys, rows, missing = kept
+        keys, rows = kept
         if not leaf.long:
             return self._size_of(rows)
         # A sample could miss the long rows, or the long elements of an array.
-        return max(sum(self._size_of([row]) for row in rows), 0 if missing else _long_bytes(leaf, keys))
+        return max(sum(self._size_of([row]) for row in rows), _long_bytes(leaf, keys))
 
     def _evict_oldest(self) -> None:
         try:

@@ -355,7 +355,6 @@ class Transaction:
         longest: int,
         decoder: Decoder | None = None,
         all_keys: bool = True,
-        reads_long: bool = True,
         sift: Iterable[Callable[[Iterator[Run]], Iterator[Run]]] = (),
     ) -> Iterator[Run]:
         """Like `scan`, but in runs, which the caller must not change; the last run can be empty.
@@ -364,14 +363,13 @@ class Transaction:
             first: how many items the first run has. Each run is twice as long as the one before, up to `longest`.
             decoder: decodes the values.
             all_keys: if false, a decoded run may lack any key but its last, which saves time.
-            reads_long: if false, and without a decoder, a long value may be returned as empty.
             sift: steps that drop items and split runs. The walked range ends at the last item that they have passed
                 on, so the items after that one must have no effect.
         """
         walk = _Walk(low, high, reverse=reverse)
         own = self.writes.chunks(low, high, reverse=reverse)
         if decoder is None:
-            leaves = self.view.scan_leaves(low, high, reverse=reverse, reads_long=reads_long)
+            leaves = self.view.scan_leaves(low, high, reverse=reverse)
             runs = _resized(leaves if own is None else _with_own(leaves, own, reverse=reverse), first, longest)
         elif own is None:
             parts = self.view.scan_parts(decoder, low, high, first, reverse=reverse)

@@ -32,6 +32,7 @@ from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
+from mynode.relation.long_values import VALUE_CACHE
 from mynode.relation.records import ROW_CACHE
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
@@ -243,4 +244,5 @@ def _divide_memory(max_bytes: int) -> int:
     """Set the limits for decoded rows and columns, and return the limit for the page cache."""
     shares = MemoryShares.of(max_bytes)
     ROW_CACHE.limit_bytes, COLUMN_CACHE.limit_bytes = shares.rows, shares.columns
+    VALUE_CACHE.limit_bytes = shares.rows // 2
     return shares.pages

@@ -14,6 +14,7 @@ from operator import call
 from typing import Final
 
 import msgpack
+from msgspec.msgpack import Ext
 
 from mynode.relation.schema import Column, Table
 from mynode.values.arrays import change_elements
@@ -38,11 +39,12 @@ def converting(table: Table, convert: Callable[[SqlType, Value], Value]) -> Call
     """A function that converts each value of a row; None if the table has no column that needs it."""
     if not any(column.is_converted for column in table.columns):
         return None
-    steps = [_step(column, convert) for column in table.columns]
+    steps = [column_converter(column, convert) for column in table.columns]
     return lambda row: tuple(map(call, steps, row))
 
 
-def _step(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callable[[Value], Value]:
+def column_converter(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callable[[Value], Value]:
+    """Like `converting`, for the values of one column."""
     of_rows, change = partial(convert, column.type), spelled if convert is packed else with_spaces
     of_texts = (
         None
@@ -52,8 +54,8 @@ def _step(column: Column, convert: Callable[[SqlType, Value], Value]) -> Callabl
     if of_texts is None:
         return of_rows
     first, second = (of_texts, of_rows) if convert is packed else (of_rows, of_texts)
-    # A scan leaves an array that it does not use as a list of stored values.
-    return lambda value: value if value is None or isinstance(value, list) else second(first(value))
+    # A scan leaves an array that it does not use as a list of stored values, and a long value as its pointer.
+    return lambda value: value if value is None or isinstance(value, (list, Ext)) else second(first(value))
 
 
 def packed(type_: SqlType, value: Value) -> Value:

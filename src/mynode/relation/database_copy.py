@@ -5,7 +5,7 @@ they are, whatever their kind. Only the numbers that name *storage* are new, bec
 
 | storage                                  | named by           | in the copy                                       |
 |------------------------------------------|--------------------|---------------------------------------------------|
-| rows, index entries and statistics       | `Table.id`         | the same keys under a new id; `first_id` has the  |
+| rows, long values, entries, statistics   | `Table.id`         | the same keys under a new id; `first_id` has the  |
 |                                          |                    | old one, and so the oid stays                     |
 | the state of a sequence                  | `Sequence.counter` | a new counter with the same state                 |
 
@@ -37,6 +37,7 @@ from mynode.relation.keys import (
     database_range,
     in_database,
     index_prefix,
+    long_value_prefix,
     record_kind,
     row_prefix,
 )
@@ -133,6 +134,7 @@ def _copy_rows(transaction: Transaction, view: ReadView, table: Table, new: int)
     _copy_range(transaction, view, index_prefix(table.id, _STATISTICS), index_prefix(new, _STATISTICS))
     for index in sorted(each.id for each in table.indexes):
         _copy_range(transaction, view, index_prefix(table.id, index), index_prefix(new, index), rows)
+    _copy_range(transaction, view, long_value_prefix(table.id), long_value_prefix(new))
 
 
 def _copy_range(transaction: Transaction, view: ReadView, old: bytes, new: bytes, rows: bytes | None = None) -> None:

@@ -98,7 +98,7 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
     filler = Filler(entries, transaction) if online else entries.filler(transaction)
     is_sorted = entries.takes_batches and draft.is_unique
     target, count, wanted = transaction.writes.sibling() if is_sorted else transaction.writes, 0, 0
-    for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
+    for keys, records in rows.batches(transaction, SCANNING, entries.index.id, entries.inputs):
         count += len(keys)
         if online and (count > ROWS_INDEXED_AT_ONCE or target.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
@@ -137,7 +137,7 @@ def _report_duplicate(transaction: Transaction, rows: TableRows, entries: IndexE
     With the key of its row after each entry, duplicates are neighbours.
     """
     sorter.forget(entries.prefix[:TABLE_BYTES])
-    for keys, records in rows.batches(transaction, SCANNING, entries.index.id):
+    for keys, records in rows.batches(transaction, SCANNING, entries.index.id, entries.inputs):
         if (batch := entries.batch(rows.indexed_values(records), keys)).keys:
             sorter.put_all(list(map(add, *batch)), batch.row_keys)
     found = (item for chunk in sorter.chunks(entries.prefix, None) or () for item in zip(*chunk, strict=True))
@@ -189,7 +189,7 @@ def add_batch(transaction: Transaction, table: Table, index: Index, low: bytes, 
         if count == most_rows or transaction.writes.size_bytes > _MOST_BYTES:
             reached = key
             break
-        row = rows.decode(record)
+        row = rows.keys_of(transaction, record)
         wanted = entries.keys(row, key)
         if wanted and all(transaction.view.get(entry) == key for entry in wanted):
             first_unread = None

@@ -38,6 +38,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.computed import Compute
 from mynode.relation.indexes import IndexEntries, with_values
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, row_prefix
+from mynode.relation.long_values import POINTING, LongValues, Pointers
 from mynode.relation.postings import Search
 from mynode.relation.records import record_decoder
 from mynode.relation.schema import Index, Table
@@ -94,12 +95,13 @@ OPERATORS: Final[Mapping[str, Callable[[Any, Any], bool]]] = {
 class IntervalEntries(IndexEntries):
     """The entries of such an index. A row has none if its range is empty, or if the range or the group has a NULL."""
 
-    __slots__ = ("_compute", "_decode", "_overlapping")
+    __slots__ = ("_compute", "_decode", "_overlapping", "_pointers")
 
     def __init__(self, table: Table, index: Index) -> None:
         super().__init__(table, index)
         self._compute: Compute | None = None
         self._decode = record_decoder(table)
+        self._pointers = Pointers(LongValues(table), self.inputs)
         self._overlapping = index.operators.index("&&") if "&&" in index.operators else None
 
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
@@ -146,7 +148,11 @@ class IntervalEntries(IndexEntries):
         """Check the row whose key `add` has postponed, as it is now."""
         (key,) = values
         if isinstance(key, bytes) and (record := transaction.read_again(key)) is not None:
-            self._check_row(transaction, self._decode(record), key, is_new=True)
+            self._check_row(transaction, self._row(transaction, record), key, is_new=True)
+
+    def _row(self, transaction: Transaction, record: bytes) -> Row:
+        row = self._decode(record)
+        return self._pointers.followed(transaction, row) if record[0] == POINTING else row
 
     def remove(self, transaction: Transaction, row: Row, row_key: bytes) -> None:
         """Remove the row's entry."""
@@ -173,7 +179,8 @@ class IntervalEntries(IndexEntries):
             return False
         group, period = self._group(values), _period(values)
         search = _Overlapping(group, *_interval(period)).rows(transaction.for_search())
-        found = {key: self._values(self._decode(record)) for key in search if (record := transaction.read_again(key))}
+        records = {key: transaction.read_again(key) for key in search}
+        found = {key: self._values(self._row(transaction, record)) for key, record in records.items() if record}
         periods = {key: _period(other) for key, other in found.items() if other and overlap(_period(other), period)}
         uncovered = gaps(united(part for each in periods.values() for part in each.parts).parts)
         if next(common(uncovered, period.parts), None) is not None:
@@ -247,7 +254,7 @@ class IntervalEntries(IndexEntries):
             for key, row_key in search.scan(low, high) if has_entries else ():
                 pause_if_due()
                 record = search.read_again(row_key) if is_near(key, row_key) else None
-                other = None if record is None else self._values(self._decode(record))
+                other = None if record is None else self._values(self._row(search, record))
                 if (
                     other
                     and None not in other

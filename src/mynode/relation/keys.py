@@ -30,6 +30,7 @@
 | 02 table id (4 bytes) primary key          | the row, see `rows`                         |
 | 02 table id (4 bytes) row id (16 bytes)    | the row of a table without a primary key    |
 | 03 table id (4) 00000000 ...               | the table's statistics, `statistics.records`|
+| 03 table id (4) fffffffe ...               | a value of a row, `long_values`             |
 | 03 table id (4) ffffffff and the row's key | the row's note, `mvcc.row_versions`         |
 | from its 6th byte on                       |                                             |
 | 03 table id (4) index id (4)               | while the index is being built: the key of  |
@@ -83,6 +84,8 @@ ROW_ID_STATEMENT: Final = Struct(">QI")
 
 ROW_PREFIX_BYTES: Final = 5
 
+_LONG_VALUES: Final = 0xFFFF_FFFE
+"""No index has this id."""
 _TABLE_PREFIX: Final = Struct(">1sI")
 _INDEX_PREFIX: Final = Struct(">1sII")
 
@@ -206,3 +209,13 @@ def index_prefix_of_table(table_id: int) -> bytes:
 def index_prefix(table_id: int, index_id: int) -> bytes:
     """The prefix of the keys of the index's entries, 9 bytes."""
     return _INDEX_PREFIX.pack(INDEXES, table_id, index_id)
+
+
+def long_value_prefix(table_id: int) -> bytes:
+    """The prefix of the keys of the values that are stored apart from the table's rows, 9 bytes."""
+    return index_prefix(table_id, _LONG_VALUES)
+
+
+def is_long_value(key: bytes) -> bool:
+    """Whether the key has a `long_value_prefix`."""
+    return key.startswith(INDEXES) and key.startswith(_LONG_VALUES.to_bytes(4), ROW_PREFIX_BYTES)

@@ -2,7 +2,8 @@
 
 A record with `token = 'abc'` contains the bytes `abc`, and one with `user_id = 4660` contains 0x12 0x34. So a leaf
 without this **needle** has no such row. Searching a leaf takes a fraction of the time that decoding it takes. A needle
-may also turn up in another column, or across two records; the scan's filter still decides.
+may also turn up in another column, or across two records; the scan's filter still decides. The
+needle of a column that can be stored apart says nothing about a leaf with pointers.
 
 A needle leaves out msgpack's tag and length, which depend on who has encoded the record.
 """
@@ -17,6 +18,7 @@ from uuid import UUID
 
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Search
+from mynode.relation.long_values import any_pointing, can_be_apart
 from mynode.relation.schema import Column, Table
 from mynode.storage.nodes import Leaf
 from mynode.values import types
@@ -47,19 +49,20 @@ def search(table: Table, wanted: Iterable[tuple[int, Iterable[Value]]]) -> Searc
     """
     columns = ((table.columns[ordinal], values) for ordinal, values in wanted)
     found = [(column, needles) for column, values in columns if (needles := _needles(column, values)) is not None]
-    groups = sorted((needles for _, needles in found), key=_commonness)
+    groups = sorted(((needles, can_be_apart(column)) for column, needles in found), key=_commonness)
     always_pays = any(column.type is types.JSONB for column, _ in found)  # Even a kept document must be parsed.
 
     def rule_out(leaf: Leaf) -> int:
         if not (always_pays or type(leaf.decoded) is int):
             return 0
         pause_if_due()
-        data, searched_bytes = b"".join(filter(None, map(_value_of, leaf.records))), 0
-        for needles in groups:
+        records = list(filter(None, map(_value_of, leaf.records)))
+        data, searched_bytes = b"".join(records), 0
+        for needles, may_be_apart in groups:
             searched_bytes += len(data) * len(needles)
             if searched_bytes > _ROW_BYTES * len(leaf.keys) and not always_pays:
                 break
-            if max(map(data.find, needles), default=-1) < 0:
+            if max(map(data.find, needles), default=-1) < 0 and not (may_be_apart and any_pointing(records)):
                 return 1 + searched_bytes // _BYTES_PER_COST
         return 0
 
@@ -79,8 +82,8 @@ def _while_it_pays(rule_out: Search) -> Search:
     return sparing
 
 
-def _commonness(needles: list[bytes]) -> float:
-    return sum(0.5 ** len(needle) for needle in needles)
+def _commonness(group: tuple[list[bytes], bool]) -> float:
+    return sum(0.5 ** len(needle) for needle in group[0])
 
 
 def _needles(column: Column, values: Iterable[Value]) -> list[bytes] | None:

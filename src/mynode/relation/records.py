@@ -11,6 +11,8 @@ records need not be rewritten when columns are added or dropped. For example, a 
 | DROP COLUMN a                  | b 1, c 2     | [1, 2] is b = 2, c = 9     | [NULL, 4, 5]    |
 
 In most tables, the slot of every column is its ordinal. One call of C code then turns a record into a row.
+
+A slot can also hold a pointer to its value (`long_values`). This module treats that like any other value.
 """
 
 from __future__ import annotations
@@ -63,9 +65,6 @@ _SLOW_TYPES: Final = frozenset(
 )
 _FEW_ROWS: Final = 4
 _MOST_PADDING_BYTES: Final = 32_768
-_SHORT_BYTES: Final = 64
-_NULL: Final = msgspec.Raw(pack(None))
-_decode_slots: Final = msgspec.msgpack.Decoder(list[msgspec.Raw]).decode
 _decode_all_slots: Final = msgspec.msgpack.Decoder(list[list[msgspec.Raw]]).decode
 _SKIPPED: Final = Ext | None
 _PLAIN_ARRAY: Final = tuple[str | int | None, ...] | None
@@ -95,7 +94,7 @@ class StoredRows(Sequence[Row]):
     """Rows that are still records. Looking at one of them decodes all.
 
     Attributes:
-        slots: for each value of a row, its slot in the record. No value is of a composite type.
+        slots: for each value of a row, its slot in the record. No value is a pointer, or of a composite type.
     """
 
     __slots__ = ("_decode", "_rows", "records", "slots")
@@ -128,30 +127,16 @@ class StoredRows(Sequence[Row]):
         return list(map(msgspec.msgpack.encode, map(pick, parts))) if min(map(len, parts)) > max(slots) else None
 
 
-def _shortened(record: bytes, most_bytes: int) -> tuple[bytes, list[int]]:
-    """See `decoded.Shorten`."""
-    parts = _decode_slots(record)
-    slots = [slot for slot, part in enumerate(parts) if len(part) > max(most_bytes // len(parts), _SHORT_BYTES)]
-    for slot in slots:
-        parts[slot] = _NULL
-    return msgspec.msgpack.encode(parts), slots
-
-
-ROW_CACHE: Final = RowCache(decode_records, estimated_bytes, _shortened)
+ROW_CACHE: Final = RowCache(decode_records, estimated_bytes)
 """Keeps decoded rows for all scans in this process."""
 
 
-def scan_decoder(table: Table, unused: Set[int], dropped: Set[int] = frozenset()) -> Decoder:
+def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     """Decodes the records of a scan that does not use the columns at these ordinals.
 
     Creating a NUMERIC or a TIMESTAMP takes as long as decoding dozens of integers, so unused values of such types stay
     encoded. msgspec can do this for single columns.
-
-    Args:
-        dropped: the ordinals of those that may also become NULL, because they are not even stored again.
     """
-    needed = [column.slot for ordinal, column in enumerate(table.columns) if ordinal not in dropped]
-    ignored = frozenset(range(table.slots)).difference(needed)
     slots: list[object] = [Any] * table.slots
     is_slow = any(column.type.base in _SLOW_TYPES for at, column in enumerate(table.columns) if at not in unused)
     for ordinal, column in enumerate(table.columns):
@@ -161,7 +146,7 @@ def scan_decoder(table: Table, unused: Set[int], dropped: Set[int] = frozenset()
             slots[column.slot] = _PLAIN_ARRAY
     padding = () if table.shortest_record >= table.slots else _padding(table)
     if _SKIPPED not in slots or (padding and estimated_bytes([padding]) > _MOST_PADDING_BYTES):
-        return Decoder(ROW_CACHE, decode_records, is_slow, ignored=ignored)
+        return Decoder(ROW_CACHE, decode_records, is_slow)
     typed = _typed_decoder(tuple(slots), pack(padding) if padding else None)
     may_fail = _PLAIN_ARRAY in slots
 
@@ -173,7 +158,7 @@ def scan_decoder(table: Table, unused: Set[int], dropped: Set[int] = frozenset()
         except msgspec.ValidationError:  # An array is not plain.
             return decode_records(records)
 
-    return Decoder(ROW_CACHE, decode, is_slow, ignored=ignored)
+    return Decoder(ROW_CACHE, decode, is_slow)
 
 
 @lru_cache(256)
@@ -193,15 +178,19 @@ def _typed_decoder(slots: tuple[object, ...], padding: bytes | None) -> Callable
 def encode_record(values: Row) -> bytes:
     """The record of the values by slot. Raises `ProgramLimitExceededError` if it exceeds `limits.MAX_ROW_BYTES`."""
     record = pack_long(values) if has_long_value((values,)) else pack(values)
-    if len(record) <= LONG_BYTES:
-        return record
-    pause_if_due()
-    if len(record) > MAX_ROW_BYTES:
+    if len(record) > LONG_BYTES:
+        pause_if_due()
+        check_row_bytes(len(record))
+    return record
+
+
+def check_row_bytes(size_bytes: int) -> None:
+    """Raises `ProgramLimitExceededError` if a row of this size exceeds `limits.MAX_ROW_BYTES`."""
+    if size_bytes > MAX_ROW_BYTES:
         raise ProgramLimitExceededError(
-            f"a row of {len(record)} bytes is over the limit of {MAX_ROW_BYTES}",
+            f"a row of {size_bytes} bytes is over the limit of {MAX_ROW_BYTES}",
             hint="Split the value into several rows.",
         )
-    return record
 
 
 def record_decoder(table: Table, used: Decode = decode_records) -> RecordDecoder:

@@ -14,7 +14,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextvars import ContextVar
 from dataclasses import replace
 from decimal import Decimal
-from itertools import compress
+from itertools import chain, compress
 from typing import Any, Final
 
 from mynode.base.errors import ErrorSubject
@@ -26,6 +26,7 @@ from mynode.mvcc.locks import ROW_SHARE, Among
 from mynode.mvcc.transaction import Item, Transaction
 from mynode.relation import leaf_search
 from mynode.relation.indexes import IndexEntries, shown_columns
+from mynode.relation.long_values import POINTING, Pointers, is_pointer
 from mynode.relation.paths import AccessPath, access_paths, path_of
 from mynode.relation.records import scan_decoder
 from mynode.relation.rows import TableRows, values_at
@@ -296,7 +297,7 @@ class Reference:
             pause_if_due()
             own = values if self._as_in_child is None else self._as_in_child(values)
             prefix = encode([own[number] for number in order])
-            yield from self._matching(path.rows_with(transaction, prefix, ahead=_AHEAD), {values: wanted[values]})
+            yield from self._matching(transaction, path.rows_with(transaction, prefix, ahead=_AHEAD), values)
 
     def _uncovered(self, transaction: Transaction, wanted: Iterable[Row]) -> Iterator[tuple[bytes, Row]]:
         key = self.foreign_key
@@ -320,22 +321,28 @@ class Reference:
         columns = ((ordinal, (each[at] for each in own)) for at, ordinal in enumerate(self.child_columns))
         decoder = decoder.searching(lambda: leaf_search.search(rows.table, columns))
         runs = search.scan_runs(rows.low, rows.high, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH, decoder=decoder)
+        pointers = Pointers(rows.long_values, self.child_columns)
         for keys, batch in runs:
             pause_if_due()
             arranged = batch if rows.arrange is None else rows.arrange(batch)
-            for key in compress(keys, map(wanted.__contains__, map(values_of, arranged))):
+            found = chain.from_iterable(pointers.batches(search, arranged)) if pointers.are_in(arranged) else arranged
+            for key in list(compress(keys, map(wanted.__contains__, map(values_of, found)))):
                 yield key, rows.read_again(transaction, key)
 
     def _among(self, wanted: frozenset[Row]) -> Among:
-        kind = id(self.child.table), self.child_columns
-        return Among(kind, lambda record: self.of_child(self.child.decode(record)), wanted)
+        """A record alone does not tell what its pointer stands for, so such a reference counts as wanted."""
 
-    def _matching(self, items: Iterable[Item], wanted: Mapping[Row, object]) -> Iterator[tuple[bytes, Row]]:
-        decode = self.child.decode
+        def values_of(record: bytes) -> object:
+            row = self.child.decode_short(record)
+            return POINTING if any(is_pointer(row[at]) for at in self.child_columns) else self.of_child(row)
+
+        return Among((id(self.child.table), self.child_columns), values_of, {*wanted, POINTING})
+
+    def _matching(self, transaction: Transaction, items: Iterable[Item], wanted: Row) -> Iterator[tuple[bytes, Row]]:
         for key, record in items:
             pause_if_due()
-            row = decode(record)
-            if self.of_child(row) in wanted:
+            row = self.child.row_of(transaction, record)
+            if self.of_child(row) == wanted:
                 yield key, row
 
 

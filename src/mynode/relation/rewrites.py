@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from mynode.mvcc.chunks import WriteChunk, merged
 from mynode.mvcc.journal import Commit
-from mynode.mvcc.keyspace import INDEXES, ROWS, TABLE_BYTES, after_prefix, is_note, table_of
+from mynode.mvcc.keyspace import INDEXES, ROWS, TABLE_BYTES, is_note, table_of
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import row_prefix
 from mynode.relation.publications import identity_key
@@ -35,7 +35,7 @@ class _Rewritten(NamedTuple):
     ordinals: list[int | None]
 
     def record(self, old_record: bytes) -> bytes:
-        """An old row as the new table would store it. The other values are NULL, and so count as changed."""
+        """A whole old record as the new table would have it. The other values are NULL, and so count as changed."""
         row = self.old.decode(old_record)
         return self.new.encode(tuple(None if ordinal is None else row[ordinal] for ordinal in self.ordinals))
 
@@ -83,9 +83,14 @@ class Differences:
         if (table := self._tables.get(table_of(key))) is None or is_note(key):
             return self._commit.replaced(key)
         old_key = key[: len(ROWS)] + table.old.low[len(ROWS) :] + key[TABLE_BYTES:]
-        if (value := self._old_view(old_key, after_prefix(old_key)).get(old_key)) is None:
+        if (value := self._old_value(old_key)) is None:
             return None
-        return table.new.low + value[TABLE_BYTES:] if key.startswith(INDEXES) else table.record(value)
+        if key.startswith(INDEXES):
+            return table.new.low + value[TABLE_BYTES:]
+        return table.record(table.old.long_values.whole(self._old_value, value))
+
+    def _old_value(self, key: bytes) -> bytes | None:
+        return self._old_view(key, key + b"\0").get(key)
 
     def is_change(self, change: RowChange) -> bool:
         """False for a row that was only stored again."""

@@ -1,6 +1,7 @@
 """The rows of one table: where they are stored, and how a transaction reads and writes them.
 
 The record of a row (`relation.records`) holds all columns, including those of the key, so queries never decode keys.
+Only its long values are stored apart (`relation.long_values`). So decoding a record needs the transaction that read it.
 """
 
 from __future__ import annotations
@@ -11,7 +12,7 @@ from operator import itemgetter
 from struct import Struct
 from typing import Final
 
-from mynode.base.invariant import unreachable
+from mynode.base.invariant import invariant, unreachable
 from mynode.base.limits import MAX_KEY_BYTES, ROWS_PER_BATCH, STAGED_PART_WRITES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.progress import Progress, report
@@ -22,7 +23,17 @@ from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.catalog_codec import decode_relation, encode_table
 from mynode.relation.indexes import EntryBatch, IndexEntries, duplicate_key, entries_of
-from mynode.relation.keys import ABOVE, ROW_ID, ROW_ID_STATEMENT, ROW_PREFIX_BYTES, row_prefix, table_record_key
+from mynode.relation.keys import (
+    ABOVE,
+    ROW_ID,
+    ROW_ID_STATEMENT,
+    ROW_PREFIX_BYTES,
+    index_prefix,
+    long_value_prefix,
+    row_prefix,
+    table_record_key,
+)
+from mynode.relation.long_values import POINTING, LongValues, Pointers
 from mynode.relation.paths import primary_key_encoder
 from mynode.relation.records import arranger, record_decoder, record_encoder, records_encoder, scan_decoder
 from mynode.relation.schema import Table
@@ -41,7 +52,8 @@ class TableRows:
         low, high: the keys of all rows are in low <= key < high.
         encode_key: maps primary key values to the key of the row. Fewer values give the prefix of all rows
             that begin with them. Without a primary key, it is undefined.
-        encode, decode: from a row to its record, and back. `encode` raises `ProgramLimitExceededError`.
+        encode: from a row to its whole record. It raises `ProgramLimitExceededError`.
+        decode_short: from a record to its row, which has pointers instead of the long values.
         encode_all: see `records.records_encoder`.
         arrange: see `records.arranger`.
         indexes: all indexes, ready or not. Change rows only through this object, which maintains them.
@@ -49,18 +61,21 @@ class TableRows:
     """
 
     __slots__ = (
+        "_all_pointers",
         "_indexed",
         "_key_columns",
+        "_key_pointers",
         "_key_values",
         "_table_key",
         "arrange",
         "catalog_record",
-        "decode",
+        "decode_short",
         "encode",
         "encode_all",
         "encode_key",
         "high",
         "indexes",
+        "long_values",
         "low",
         "table",
     )
@@ -72,7 +87,8 @@ class TableRows:
         self.high = self.low + ABOVE
         self.encode = record_encoder(table)
         self.encode_all = records_encoder(table)
-        self.decode = record_decoder(table)
+        self.decode_short = record_decoder(table)
+        self.long_values = LongValues(table)
         self.arrange = arranger(table)
         self.catalog_record = encode_table(table)
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
@@ -80,6 +96,33 @@ class TableRows:
         self._key_values = values_at(self._key_columns)
         self.encode_key = primary_key_encoder(table)
         self._indexed: Callable[[Sequence[bytes]], list[Row]] | None = None
+        self._all_pointers: Pointers | None = None
+        self._key_pointers: Pointers | None = None
+
+    def decode(self, record: bytes) -> Row:
+        """The row of a whole record."""
+        invariant(record[0] != POINTING, "the record has no pointers")
+        return self.decode_short(record)
+
+    def row_of(self, transaction: Transaction, record: bytes) -> Row:
+        """The row of a record that the transaction has read."""
+        row = self.decode_short(record)
+        return self.with_values(transaction, row) if record[0] == POINTING else row
+
+    def keys_of(self, transaction: Transaction, record: bytes) -> Row:
+        """Like `row_of`, but only the `keyed_columns` are sure to have values instead of pointers."""
+        row = self.decode_short(record)
+        if record[0] != POINTING:
+            return row
+        if self._key_pointers is None:
+            self._key_pointers = Pointers(self.long_values, self.keyed_columns())
+        return self._key_pointers.followed(transaction, row)
+
+    def with_values(self, transaction: Transaction, row: Row) -> Row:
+        """The row with values instead of all its pointers."""
+        if self._all_pointers is None:
+            self._all_pointers = Pointers(self.long_values, range(len(self.table.columns)))
+        return self._all_pointers.followed(transaction, row)
 
     def is_current(self, transaction: Transaction) -> bool:
         """Whether the transaction sees the same schema. The read enters its read set, so a later change conflicts."""
@@ -110,7 +153,7 @@ class TableRows:
             origin = origin or row_versions.NEW
         if origin is not None:
             row_versions.note_origin(transaction.writes, key, origin)
-        transaction.writes.put(key, self.encode(row))
+        self.long_values.put(transaction, key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)
         return key
@@ -137,7 +180,7 @@ class TableRows:
         if len(rows) < FEWEST_BATCHED or (checked := self._checked(transaction, rows, keys)) is None:
             return None
         keys, records, batches = checked
-        transaction.writes.put_all(keys, records)
+        self.long_values.put_all(transaction, keys, records, are_new=True)
         for index, batch in batches.items():
             index.add_all(transaction, batch)
         if others := [index for index in self.indexes if index not in batches]:
@@ -151,7 +194,7 @@ class TableRows:
     ) -> tuple[Sequence[bytes], list[bytes], dict[IndexEntries, EntryBatch]] | None:
         """The keys, the records, and the entries of the indexes that take batches. None if any of them is refused."""
         try:
-            keys = self._keys_of(rows) if given is None else given
+            keys = self._primary_keys(rows) if given is None else given
             if given is None and not transaction.are_new(keys):
                 return None
             batches = {index: index.batch(rows, keys) for index in with_pauses(self.indexes) if index.takes_batches}
@@ -160,7 +203,7 @@ class TableRows:
         except SqlError:  # One by one, an earlier row may fail first, or ON CONFLICT may skip this one.
             return None
 
-    def _keys_of(self, rows: Sequence[Row]) -> list[bytes]:
+    def _primary_keys(self, rows: Sequence[Row]) -> list[bytes]:
         keys = encode_columns(self.low, rows, [(ordinal, encode_value) for ordinal in self._key_columns])
         return keys if max(set(map(len, keys))) <= MAX_KEY_BYTES else list(map(self.key_of, rows))
 
@@ -168,7 +211,7 @@ class TableRows:
         """Like `insert`, at a key that is known to be free, such as one from `row_ids`."""
         if origin is not None:
             row_versions.note_origin(transaction.writes, key, origin)
-        transaction.put(key, self.encode(row))
+        self.long_values.put(transaction, key, self.encode(row))
         for index in self.indexes:
             index.add(transaction, row, key)
 
@@ -179,11 +222,16 @@ class TableRows:
         when the statement has changed all its rows. So `UPDATE t SET id = 3 - id` can exchange the ids 1 and 2.
         """
         if not self.indexes:
-            transaction.put(key, self.encode(row))
+            self.overwrite(transaction, key, row)
             return ()
-        old = self.read_again(transaction, key)
-        transaction.put(key, self.encode(row))
+        old = self.keys_of(transaction, record := transaction.read_again(key) or unreachable(_GONE))
+        self.long_values.put(transaction, key, self.encode(row), record)
         return [index for index in self.indexes if index.change(transaction, old, row, key)]
+
+    def overwrite(self, transaction: Transaction, key: bytes, row: Row) -> None:
+        """Like `update`, if the row keeps all its index entries."""
+        values = self.long_values
+        values.put(transaction, key, self.encode(row), transaction.read_again(key) if values.may_exist else None)
 
     def update_all(
         self, transaction: Transaction, rows: Sequence[Row], keys: Sequence[bytes], indexes: Sequence[IndexEntries]
@@ -193,20 +241,23 @@ class TableRows:
         Args:
             indexes: from `changing_indexes`. See `IndexEntries.takes_changes`.
         """
-        before = self.indexed_values(_existing(transaction, keys)) if indexes else []
-        transaction.writes.put_all(keys, self.encode_all(rows))
+        before: list[Row] = []
+        if indexes:
+            for old in self.long_values.inlined_parts(transaction, _existing(transaction, keys), self.keyed_columns()):
+                before += self.indexed_values(old)
+        self.long_values.put_all(transaction, keys, self.encode_all(rows), are_new=False)
         after = [row[: len(self.table.columns)] for row in rows] if indexes else []
         for index in with_pauses(indexes):
             index.change_all(transaction, before, after, keys)
 
     def remove(self, transaction: Transaction, key: bytes) -> None:
         """Delete the row at `key`, which the transaction has read, if it still exists."""
-        if self.indexes:
-            record = transaction.read_again(key)
-            if record is not None:
-                old = self.decode(record)
-                for index in self.indexes:
-                    index.remove(transaction, old, key)
+        record = transaction.read_again(key) if self.indexes or self.long_values.may_exist else None
+        if record is not None and self.indexes:
+            old = self.keys_of(transaction, record)
+            for index in self.indexes:
+                index.remove(transaction, old, key)
+        self.long_values.remove(transaction, record)
         transaction.delete(key)
         row_versions.forget(transaction.view, transaction.writes, (key,))
 
@@ -224,6 +275,7 @@ class TableRows:
             return
         for index in self.indexes:
             index.remove_all(transaction, rows, keys)
+        self.long_values.remove_all(transaction, keys)
         transaction.writes.put_all(keys, [None] * len(keys))
         row_versions.forget(transaction.view, transaction.writes, keys)
 
@@ -233,8 +285,9 @@ class TableRows:
         return decode if arrange is None else lambda records: arrange(decode(records))
 
     def keyed_columns(self) -> set[int]:
-        """The ordinals of the columns on which the keys of a row and of its index entries may depend."""
-        return set(self._key_columns).union(*(index.inputs for index in self.indexes))
+        """The ordinals of the columns on which a row's key, its index entries and its references may depend."""
+        references = (key.columns for key in self.table.foreign_keys)
+        return set(self._key_columns).union(*(index.inputs for index in self.indexes), *references)
 
     def indexed_values(self, records: Sequence[bytes]) -> list[Row]:
         """The rows of these records. Columns that no index can need may be left encoded."""
@@ -247,20 +300,30 @@ class TableRows:
         return [each for each in self.indexes if not (each.index.is_ready and changing.isdisjoint(each.inputs))]
 
     def batches(
-        self, transaction: Transaction, phase: str, index_id: int = 0
-    ) -> Iterator[tuple[list[bytes], list[bytes]]]:
-        """The keys and records of all rows, with pauses. They count as the progress of this phase."""
+        self, transaction: Transaction, phase: str, index_id: int = 0, used: Collection[int] | None = None
+    ) -> Iterator[tuple[list[bytes], Sequence[bytes]]]:
+        """The keys and records of all rows, with pauses. They count as the progress of this phase.
+
+        Args:
+            used: the ordinals of the columns that must have no pointers; None for all.
+        """
         done, total = 0, round(transaction.view.tree.estimated_count(self.low, self.high))
-        for run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=STAGED_PART_WRITES):
+        ordinals = range(len(self.table.columns)) if used is None else used
+        for keys, run in transaction.scan_runs(self.low, self.high, first=ROWS_PER_BATCH, longest=STAGED_PART_WRITES):
             report(Progress(phase, done, total and max(total, done), self.table.id, index_id))
             pause_if_due()
-            if run[0]:
-                done += len(run[0])
-                yield run
+            start = 0
+            for records in self.long_values.inlined_parts(transaction, run, ordinals) if keys else ():
+                yield keys[start : (start := start + len(records))], records
+            done += len(keys)
 
     def read_again(self, transaction: Transaction, key: bytes) -> Row:
         """The row at `key`, which the transaction has read before."""
-        return self.decode(transaction.read_again(key) or unreachable(_GONE))
+        return self.row_of(transaction, transaction.read_again(key) or unreachable(_GONE))
+
+    def keys_again(self, transaction: Transaction, key: bytes) -> Row:
+        """Like `read_again`, with `keys_of`."""
+        return self.keys_of(transaction, transaction.read_again(key) or unreachable(_GONE))
 
     def row_ids(self, transaction: Transaction, now_us: int) -> Callable[[int], bytes]:
         """For a table without a primary key: a function from a new row's number in the statement, from 0, to its key.
@@ -302,3 +365,9 @@ def rows_in(catalog: Catalog, table: Table) -> TableRows:
             entries.use_catalog(catalog)
         catalog.derived[TableRows, table.id] = found
     return found
+
+
+def prefixes_of(table: Table, *, with_indexes: bool = True) -> list[bytes]:
+    """The prefixes of the keys of the table's rows, of their long values, and of their index entries."""
+    indexes = [index_prefix(table.id, index.id) for index in table.indexes] if with_indexes else []
+    return [row_prefix(table.id), long_value_prefix(table.id), *indexes]

@@ -49,6 +49,7 @@ class SortedRun:
         """Maps the start key of each chunk to its end key."""
         self._batch: list[tuple[bytes, bytes, bytes]] = []
         """Entries, each with the key of its row and the beginning of its chunk."""
+        reader = Transaction(view, record_reads=False)
         found, size, chunks = view.scan(low, rows.high), 0, []
         with suppress(SqlError):
             while size < INDEX_RUN_BYTES:
@@ -57,7 +58,7 @@ class SortedRun:
                     pause_if_due()
                     self.end = key + b"\0"
                     size += len(key)
-                    for entry in entries.keys(rows.decode(record), key):
+                    for entry in entries.keys(rows.keys_of(reader, record), key):
                         chunk.append((entry, key, low))
                         size += _OVERHEAD_BYTES + len(key) + len(entry)
                     if len(chunk) >= INDEX_CHUNK_ROWS:

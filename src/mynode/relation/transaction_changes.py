@@ -2,6 +2,7 @@
 
 Rows are read with the catalog as their commit has left it. With a statement log (`mvcc.statement_log`), the changes
 come statement by statement. Without one they are the net effect of the commit. `row_changes` orders them either way.
+All records are whole: a long value that an update has kept is taken from the state before it.
 
 TRUNCATE and rewrites write no rows under the table's id, but give it a new one:
 
@@ -35,12 +36,16 @@ from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.database_names import database_ids
-from mynode.relation.keys import row_prefix
+from mynode.relation.keys import is_long_value, row_prefix
+from mynode.relation.long_values import POINTING, Read, any_pointing
 from mynode.relation.names import is_temporary
 from mynode.relation.rewrites import Differences, has_same_key
 from mynode.relation.row_changes import RowChange, Writes, ordered_changes
 from mynode.relation.rows import TableRows, rows_in
 from mynode.relation.schema import Table
+
+type _LongValues = dict[bytes, list[tuple[int, bytes | None]]]
+"""The writes of each long value, with the numbers of their statements."""
 
 _NO_LOG: Final = Logged()
 
@@ -141,7 +146,7 @@ class TransactionReader:
                 size = POSITIONS_PER_TRANSACTION + POSITIONS_PER_WRITE * sum(map(len, each))
                 end = commit.end if each is logged[-1] else start + size
                 is_replicated = any(key[:1] == keyspace.SUBSCRIBED for writes in each for key in writes)
-                changes = self._of_statements(statements.take(each), ())
+                changes = self._of_statements(commit, statements.take(each), ())
                 yield ChangedTransaction(start, end, number, commit.time_ms, is_replicated, changes)
                 start = end
             return
@@ -164,24 +169,31 @@ class TransactionReader:
             options = min(log.truncated.get(prefix, 0) for prefix in emptied)
             yield Truncation([self._tables[prefix] for prefix in emptied], options)
         if not compared:
-            yield from self._of_statements(_Statements(commit).take(logged[0]) if logged else [commit], skipped)
+            yield from self._of_statements(commit, _Statements(commit).take(logged[0]) if logged else [commit], skipped)
             return
         pairs = [(old, self._tables[prefix]) for prefix, old in compared.items()]
         differences = Differences(commit, pairs, partial(self._view, commit.version - 1, commit.version - 1))
-        yield from filter(differences.is_change, self._of_statements([differences], skipped))
+        yield from filter(differences.is_change, self._of_statements(commit, [differences], skipped))
 
-    def _of_statements(self, statements: Iterable[Writes], skipped: Container[bytes]) -> Iterator[RowChange]:
+    def _of_statements(
+        self, commit: Commit, statements: Iterable[Writes], skipped: Container[bytes]
+    ) -> Iterator[RowChange]:
+        def committed(key: bytes) -> bytes | None:
+            return self._view(commit.version - 1, commit.version - 1, key, key + b"\0").get(key)
+
         for writes in statements:
             pause_if_due()
+            before = partial(writes.long_value_before, committed) if type(writes) is _Statement else committed
+            whole = _WholeRows(writes, self._rows, before)
             if type(writes) is _Statement and (key := writes.only_row) is not None:
                 rows = self._rows(key[:TABLE_BYTES])
                 if rows is not None and rows.low not in skipped:
-                    change = RowChange(rows, writes.replaced(key), writes.written[key])
+                    change = RowChange(rows, whole.replaced(key), whole.new(key, writes.written[key]))
                     yield from [change] if change.old or change.new else ()
                 continue
             tables = [rows for prefix in _tables_in(writes) if prefix not in skipped and (rows := self._rows(prefix))]
             if tables:
-                yield from ordered_changes(writes, tables, self.catalog, self._new_map)
+                yield from ordered_changes(whole, tables, self.catalog, self._new_map)
 
 
 def _tables_in(writes: Writes) -> Iterator[bytes]:
@@ -191,6 +203,42 @@ def _tables_in(writes: Writes) -> Iterator[bytes]:
         low = after_prefix(prefix)
 
 
+class _WholeRows:
+    """The same `Writes`, with long values instead of their pointers. `before` reads the state before these writes."""
+
+    __slots__ = ("_before", "_rows", "_writes")
+
+    def __init__(self, writes: Writes, rows: Callable[[bytes], TableRows | None], before: Read) -> None:
+        self._writes, self._rows, self._before = writes, rows, before
+
+    def chunks(self, low: bytes, high: bytes) -> Iterator[WriteChunk]:
+        for keys, values in self._writes.chunks(low, high):
+            if low < INDEXES and any_pointing(filter(None, values)):
+                yield from (([key], [self.new(key, value)]) for key, value in zip(keys, values, strict=True))
+            else:
+                yield keys, values
+
+    def find(self, key: bytes) -> tuple[bytes | None] | None:
+        found = self._writes.find(key)
+        return None if found is None else (self.new(key, found[0]),)
+
+    def replaced(self, key: bytes) -> bytes | None:
+        return self._whole(key, self._writes.replaced(key), self._before)
+
+    def new(self, key: bytes, written: bytes | None) -> bytes | None:
+        return self._whole(key, written, self._after)
+
+    def _after(self, key: bytes) -> bytes | None:
+        found = self._writes.find(key)
+        return self._before(key) if found is None else found[0]
+
+    def _whole(self, key: bytes, record: bytes | None, read: Read) -> bytes | None:
+        if key >= INDEXES or record is None or record[0] != POINTING:
+            return record
+        rows = self._rows(key[:TABLE_BYTES])
+        return record if rows is None else rows.long_values.whole(read, record)
+
+
 class _Statement:
     """The `Writes` of a logged statement.
 
@@ -198,10 +246,13 @@ class _Statement:
         only_row: the key of its row, if it has written just one and has not replaced it by another.
     """
 
-    __slots__ = ("_chunk", "_commit", "_earlier", "only_row", "written")
+    __slots__ = ("_chunk", "_commit", "_earlier", "_long_values", "_number", "only_row", "written")
 
-    def __init__(self, commit: Commit, written: Statement, earlier: Statement) -> None:
+    def __init__(
+        self, commit: Commit, number: int, written: Statement, earlier: Statement, long_values: _LongValues
+    ) -> None:
         self._commit, self.written, self._earlier = commit, written, earlier
+        self._number, self._long_values = number, long_values
         rows = [key for key in written if key < INDEXES]
         self.only_row = rows[0] if len(rows) == 1 and note_key(rows[0]) not in written else None
         self._chunk: WriteChunk | None = None
@@ -221,6 +272,11 @@ class _Statement:
             return self._earlier.get(key)
         return self._commit.replaced(key)
 
+    def long_value_before(self, committed: Read, key: bytes) -> bytes | None:
+        """What this key had before the statement. `committed` reads the state before its commit."""
+        earlier = [value for number, value in self._long_values.get(key, ()) if number < self._number]
+        return earlier[-1] if earlier else committed(key)
+
 
 class _Statements:
     """Follows the logged statements of a commit.
@@ -231,6 +287,8 @@ class _Statements:
     def __init__(self, commit: Commit) -> None:
         self._commit = commit
         self._values: Statement = {}
+        self._long_values: _LongValues = {}
+        self._count = 0
         self._origins: dict[bytes, bytes] = {}
         """The origin of the rows that have one, by their present keys."""
 
@@ -241,7 +299,10 @@ class _Statements:
             earlier = {key: self._values[key] for key in written.keys() & self._values.keys()}
             self._values |= written
             self._follow_rows(written)
-            found.append(_Statement(self._commit, written, earlier))
+            self._count += 1
+            for key in filter(is_long_value, written):
+                self._long_values.setdefault(key, []).append((self._count, written[key]))
+            found.append(_Statement(self._commit, self._count, written, earlier, self._long_values))
         return found
 
     def _follow_rows(self, written: Statement) -> None:

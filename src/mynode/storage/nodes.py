@@ -38,8 +38,8 @@ from mynode.base.invariant import invariant
 Record: TypeAlias = tuple[Version, bytes | None]
 """The version that wrote the record, and the value; a value of None is a tombstone."""
 
-KeptRows: TypeAlias = tuple[list[bytes], list[Any], frozenset[int]]
-"""For `mvcc.decoded`: keys, their decoded rows, and the slots that these may lack."""
+KeptRows: TypeAlias = tuple[list[bytes], list[Any]]
+"""For `mvcc.decoded`: keys and their decoded rows."""
 
 Ref: TypeAlias = int
 """Refers to a node or value in a page file, by its page number and its checksum. Never 0. The lowest bit,

@@ -58,7 +58,7 @@ def _insert_again(rows: TableRows, key: bytes, view: ReadView) -> None:
     row_key = key if key[:1] == ROWS else view.get(key)
     if row_key is None or (record := view.get(row_key)) is None:
         return
-    row, trial = rows.decode(record), Transaction(view)
+    row = rows.row_of(trial := Transaction(view), record)
     if key == row_key and rows.table.primary_key is not None:
         rows.insert(trial, row)
     for index in rows.indexes:

@@ -22,6 +22,7 @@ msgpack has types for NULL, BOOLEAN, integers, floats, text and bytes. The other
 | 21   | collated    | the rules of its collation, a NUL, and its text in UTF-8                    |
 | 22   | pg_lsn, ltree | `L` or `T`, and its text in UTF-8                                         |
 | 40-42 | vector, halfvec, sparsevec | see `embeddings.classes`                                    |
+| 50   | a pointer   | only in records; see `relation.long_values`                                 |
 
 An array is a msgpack array. A `regclass` or a similar value becomes its name, and a row value its text. Neither is ever
 stored on disk.
@@ -113,6 +114,7 @@ MULTIRANGE_CODE: Final = 31
 CITEXT_CODE: Final = 20
 COLLATED_CODE: Final = 21
 SORTED_TEXT_CODE: Final = 22
+POINTER_CODE: Final = 50
 
 _INFINITE_TYPES: Final = (InfiniteDate, InfiniteTimestamp, InfiniteInterval)
 EXTENSION_TYPES: Final = frozenset(
@@ -389,7 +391,7 @@ _from_bytes: Final = int.from_bytes
 _stored_date: Final = lru_cache(8_192)(partial(unpack_value, DATE_CODE))
 
 
-def unpack_stored(code: int, data: bytes) -> Value:
+def unpack_stored(code: int, data: bytes) -> Value | Ext:
     """Like `unpack_value`, for what a node has packed itself. It skips the checks of the most frequent types."""
     if code == DATE_CODE:
         return _stored_date(data)
@@ -401,4 +403,6 @@ def unpack_stored(code: int, data: bytes) -> Value:
         return msgspec.convert(data, uuid.UUID)
     if code == JSONB_CODE and len(data) <= LONG_BYTES:
         return Jsonb(data.decode())
+    if code == POINTER_CODE:
+        return Ext(code, data)
     return EMBEDDINGS[code](data) if code in EMBEDDINGS else unpack_value(code, data)

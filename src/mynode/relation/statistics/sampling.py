@@ -19,6 +19,7 @@ from mynode.mvcc.overlay import without_overlays
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, row_prefix
+from mynode.relation.long_values import LongValues, any_pointing, whole_bytes
 from mynode.relation.records import record_decoder
 from mynode.relation.schema import Table
 from mynode.relation.statistics.records import summary_key, unrecorded
@@ -72,7 +73,8 @@ def sample_of(transaction: Transaction, table: Table, parts: Sequence[Table]) ->
         read_leaves += 1
         if read_bytes > _MOST_READ_BYTES and not reads_all:
             break
-    blocks = [_decoded(block, part, table) for part, block in kept.blocks]
+    reader = source if isinstance(source, Transaction) else Transaction(view, record_reads=False)
+    blocks = [_decoded(block, part, table, reader) for part, block in kept.blocks]
     return Sample(blocks, round(rows * all_leaves / max(1, read_leaves)))
 
 
@@ -98,9 +100,10 @@ def _leaves(tree: Tree, spans: Sequence[_Span], random: Random) -> tuple[list[_S
     return leaves, all_leaves
 
 
-def _decoded(records: Sequence[bytes], part: Table, table: Table) -> list[Row]:
+def _decoded(records: Sequence[bytes], part: Table, table: Table, reader: Transaction) -> list[Row]:
     """The records of a part as rows of the table. A partition can have its columns in another order."""
-    rows = list(map(record_decoder(part), with_pauses(records)))
+    whole = LongValues(part).inlined_parts(reader, records, range(len(part.columns)))
+    rows = list(map(record_decoder(part), with_pauses(chain.from_iterable(whole))))
     if part is table:
         return rows
     ordinals = {column.name: ordinal for ordinal, column in enumerate(part.columns)}
@@ -122,13 +125,17 @@ class _Blocks:
         if self._offered % self._stride == 0:
             self.blocks.append((part, block))
             self._rows += len(block)
-            self._bytes += sum(map(len, block))
+            self._bytes += _bytes_of(block)
         self._offered += 1
         if len(self.blocks) > 1 and (self._rows > self._most_rows or self._bytes > SAMPLE_BYTES):
             self.blocks = self.blocks[::2]
             self._stride *= 2
             self._rows = sum(len(each) for _, each in self.blocks)
-            self._bytes = sum(sum(map(len, each)) for _, each in self.blocks)
+            self._bytes = sum(_bytes_of(each) for _, each in self.blocks)
+
+
+def _bytes_of(records: Sequence[bytes]) -> int:
+    return sum(map(whole_bytes if any_pointing(records) else len, records))
 
 
 class Changes(Frozen):

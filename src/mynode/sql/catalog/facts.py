@@ -20,6 +20,7 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.definitions import definitions_in, is_bound
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
 from mynode.relation.names import SearchPath, full_path, is_temporary, real_schema, search_path
+from mynode.relation.rows import prefixes_of
 from mynode.relation.schema import Index, Schema, Sequence, Table, View
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql.binding.missing_types import MISSING_TYPES
@@ -370,7 +371,7 @@ class CatalogFacts:
             return 0
         if isinstance(relation.index, Index):
             return self._size(index_prefix(table.id, relation.index.id))
-        return self._total_size(table) if with_indexes else self._size(row_prefix(table.id))
+        return self._table_size(table, with_indexes=with_indexes)
 
     def database_size_bytes(self, named: int | str) -> int | None:
         databases = self._objects.catalog.databases
@@ -384,7 +385,7 @@ class CatalogFacts:
             raise InsufficientPrivilegeError(f"permission denied for database {named}")
         is_own = found == self._objects.catalog.database
         catalog = self._objects.catalog if is_own else Catalog.load(self._transaction.view, found)
-        return _PAGE_BYTES + sum(map(self._total_size, with_pauses(catalog.tables.values())))
+        return _PAGE_BYTES + sum(map(self._table_size, with_pauses(catalog.tables.values())))
 
     def row_count(self, oid: int) -> int | None:
         """The approximate number of rows in a table, or in the table of an index."""
@@ -403,9 +404,8 @@ class CatalogFacts:
         """The size of a relation in PostgreSQL's pages."""
         return -(-(self.size_bytes(oid, with_indexes=False) or 0) // _PAGE_BYTES)
 
-    def _total_size(self, table: Table) -> int:
-        prefixes = [row_prefix(table.id), *(index_prefix(table.id, index.id) for index in table.indexes)]
-        return sum(map(self._size, prefixes))
+    def _table_size(self, table: Table, *, with_indexes: bool = True) -> int:
+        return sum(map(self._size, prefixes_of(table, with_indexes=with_indexes)))
 
     def _size(self, prefix: bytes) -> int:
         """What the committed records with this prefix take in the page file."""

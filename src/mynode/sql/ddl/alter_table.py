@@ -29,9 +29,9 @@ from mynode.relation.catalog import (
 from mynode.relation.composites import packed
 from mynode.relation.computed import with_own_rules
 from mynode.relation.index_build import create_index
-from mynode.relation.keys import index_prefix, row_prefix, table_record_key
+from mynode.relation.keys import row_prefix, table_record_key
 from mynode.relation.names import RelationKey
-from mynode.relation.rows import TableRows
+from mynode.relation.rows import TableRows, prefixes_of
 from mynode.relation.schema import NO_ID, Column, Table
 from mynode.relation.statistics.records import statistics_of
 from mynode.sql import plan
@@ -223,15 +223,14 @@ def truncate(node: plan.Truncate) -> Execute:
 
 
 def _few_keys(transaction: Transaction, table: Table) -> list[tuple[bytes, bytes]] | None:
-    """The ranges of the table's rows and index entries, if TRUNCATE can delete these one by one.
+    """The ranges of the table's keys, if TRUNCATE can delete these one by one.
 
     It cannot if rows that it does not see would make it fail, or if a statement that has called it must notice.
     Logical replication must not take it for a DELETE either.
     """
     if transaction.notes.keeps_view or transaction.notes.statements > 1 or transaction.writes.log is not None:
         return None
-    prefixes = [row_prefix(table.id), *(index_prefix(table.id, index.id) for index in table.indexes)]
-    ranges = [(prefix, after_prefix(prefix)) for prefix in prefixes]
+    ranges = [(prefix, after_prefix(prefix)) for prefix in prefixes_of(table)]
     if statistics_of(transaction, table.id) is not None or not all(index.is_ready for index in table.indexes):
         return None
     count = sum([transaction.view.tree.estimated_count(*each) for each in ranges])

@@ -39,9 +39,11 @@ def check_rows(context: ExecutionContext, table: Table, after: plan.Alteration, 
     """
     transaction, rows = context.transaction, TableRows(table)
     reader = transaction.unrecorded().for_statement(frozenset()) if are_enforced else transaction
-    decode = rows.decoder(set(range(len(table.columns))) - after.checked_ordinals())
+    checked = after.checked_ordinals()
+    decode = rows.decoder(set(range(len(table.columns))) - checked)
+    batches = rows.batches(reader, "checking rows", 0, checked)
     checker: _Checker | None = None
-    for keys, records in islice(rows.batches(reader, "checking rows"), 1 if after.checks_only_new_columns() else None):
+    for keys, records in islice(batches, 1 if after.checks_only_new_columns() else None):
         checker, batch = checker or _Checker(context, rows, after), decode(records)
         try:
             checker.check(reader, batch)

@@ -168,16 +168,16 @@ def update(
                 keys = _keys(batch, width)
                 if consequences is not None:
                     for key, row in zip(with_pauses(keys), batch, strict=True):
-                        consequences.updated(table_id, key, rows.read_again(transaction, key), row[:width])
+                        consequences.updated(table_id, key, rows.keys_again(transaction, key), row[:width])
                 rows.update_all(transaction, batch, keys, changing)
             for row_and_key in () if at_once else batch:
                 pause_if_due()
                 row, key = row_and_key[:width], _key(row_and_key, width)
                 new_key = rows.key_of(row) if moves else key
                 if consequences is not None:
-                    consequences.updated(table_id, new_key, rows.read_again(transaction, key), row)
+                    consequences.updated(table_id, new_key, rows.keys_again(transaction, key), row)
                 if keeps_entries:
-                    transaction.writes.put(key, rows.encode(row))
+                    rows.overwrite(transaction, key, row)
                 elif new_key != key:
                     unplaced.append((*row, rows.take_out(transaction, key), None))
                 elif late := rows.update(transaction, key, row):

@@ -389,7 +389,7 @@ class Consequences:
         for reference, noted in orphans:
             pause_if_due()
             record = self._transaction.read_again(key_of(noted))
-            values = None if record is None else reference.of_child(reference.child.decode(record))
+            values = None if record is None else reference.of_child(reference.child.keys_of(self._transaction, record))
             if values != noted[:-1]:  # An action or a routine may have given the row another key.
                 self._backlog(displaced, reference).append(noted[:-1])
             if values is None or (reference, values) in known:

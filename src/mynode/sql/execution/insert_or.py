@@ -12,6 +12,7 @@ from mynode.base.sql_errors import CardinalityError
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import KeySet
+from mynode.relation.long_values import whole_bytes
 from mynode.relation.rows import FEWEST_BATCHED, TableRows
 from mynode.sql.execution.changes import Target, finish, microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, PerRow
@@ -82,7 +83,8 @@ def insert_or(
                     if present in touched:
                         raise changed_twice()
                     transaction.notes.need(present, FOR_NO_KEY_UPDATE)
-                    old = rows.decode(record := transaction.get(present) or unreachable("a conflicting row exists"))
+                    record = transaction.get(present) or unreachable("a conflicting row exists")
+                    old = rows.row_of(transaction, record)
                     for new in (target.check_upsert or check)(update([(*old, *row)], context), context):
                         if gathers and _is_short(record, new, assigned) and not _moves(rows, present, new):
                             key, changed[present] = present, new
@@ -119,7 +121,7 @@ def _insert(rows: TableRows, transaction: Transaction, row: Row, row_id: bytes |
 
 
 def _is_short(record: bytes, row: Row, assigned: Sequence[int]) -> bool:
-    return len(record) + sum([value_bytes(row[at]) for at in assigned]) <= LONG_BYTES // ROWS_PER_BATCH
+    return whole_bytes(record) + sum([value_bytes(row[at]) for at in assigned]) <= LONG_BYTES // ROWS_PER_BATCH
 
 
 def _moves(rows: TableRows, key: bytes, row: Row) -> bool:

@@ -161,15 +161,15 @@ def _at_once(
 
 
 def _by_primary_key(rows: TableRows, scan: Scan) -> _Find:
-    decoder = TableScan(scan, rows).decoder
-    arrange = (lambda found: [()] * len(found)) if scan.reads is Reads.NOTHING else rows.arrange
+    table = TableScan(scan, rows)
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
         wanted = list(filter(None, dict.fromkeys(keys)))
-        found = transaction.get_rows(wanted, decoder)
-        answered = keys if len(found) == len(wanted) else keys[: keys.index(wanted[len(found)])]
-        wanted, found = existing(wanted, found)
-        pairs = zip(wanted, arrange(found) if arrange else found, strict=True)
+        present, found = existing(wanted, asked := transaction.get_rows(wanted, table.decoder))
+        found = [()] * len(found) if scan.reads is Reads.NOTHING else table.completed(found, transaction)
+        rest = present[len(found) :] or wanted[len(asked) :]
+        answered = keys[: keys.index(rest[0])] if rest else keys
+        pairs = zip(present, found, strict=False)
         if scan.key is None:
             by_key: dict[object, list[Row]] = {key: [row] for key, row in pairs}
         else:
@@ -184,7 +184,7 @@ def _by_items(rows: TableRows, lookups: BatchedLookups) -> _Find:
     """Through an index, or by the first columns of the primary key."""
     path, is_unique, most = lookups.path, lookups.is_unique, lookups.most
     scan = TableScan(lookups.scan, rows)
-    decoder, arrange, covered = scan.decoder, rows.arrange, scan.from_entries
+    decoder, covered = scan.decoder, scan.from_entries
 
     def items_with(transaction: Transaction, key: bytes) -> list[Item] | None:
         if is_unique:
@@ -199,7 +199,7 @@ def _by_items(rows: TableRows, lookups: BatchedLookups) -> _Find:
             found = transaction.unrecorded().get_rows(keys, decoder)
         else:
             found = transaction.get_rows(values, decoder)
-        return arrange(found) if arrange else found
+        return scan.completed(found, transaction)
 
     def find(transaction: Transaction, keys: list[bytes | None]) -> list[list[Row]]:
         items: list[Item] = []

@@ -5,9 +5,11 @@
 | search each leaf for the bytes of a required value (`relation.leaf_search`) | decoding its records |
 | test the cached columns of a large table on vectors | looking at its rows |
 | test the rows of a statement that locks or changes them | their keys, `mvcc.recheck`, and turns of SKIP LOCKED |
+| test the rows that have pointers (`relation.long_values`) | reading their long values |
 
 Invariants: the filter above still decides, so it is always right to let a row through. A prefilter raises no error; the
-filter raises it, if the statement gets as far as that row. A dropped row is in the read set like any other.
+filter raises it, if the statement gets as far as that row. A dropped row is in the read set like any other. No test
+sees a pointer: rows that have one in a tested column are let through.
 """
 
 from __future__ import annotations
@@ -20,13 +22,15 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.decoded import Decoder, Run, Search
 from mynode.relation import leaf_search
+from mynode.relation.long_values import Pointers
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.analyze import note
-from mynode.sql.execution.compiler import Compiler
+from mynode.sql.execution.compiler import Compiler, RowsFunction
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.runtime import ContextFunction
 from mynode.sql.physical.demands import FIRST_LOOKUPS
 from mynode.sql.physical.nodes import Prefilter, Scan
+from mynode.sql.plan.expressions import columns_of
 from mynode.values.types import Row
 lazy from mynode.sql.execution.vectors.scan import ColumnScan
 
@@ -51,6 +55,26 @@ class RowPrefilter:
     @cached_property
     def _columns(self) -> ColumnScan | None:
         return None if self._node.on_vectors is None else ColumnScan(self._node.on_vectors, self._rows)
+
+    @cached_property
+    def _tested_pointers(self) -> Pointers:
+        tested = columns_of(filter(None, (self._node.before_locks, self._node.before_values)))
+        ordinals = (at for at, column in enumerate(self._scan.table_columns) if column in tested)
+        return Pointers(self._rows.long_values, ordinals)
+
+    @cached_property
+    def _keep(self) -> RowsFunction | None:
+        condition = self._node.before_values
+        return None if condition is None else Compiler(self._scan.table_columns).rows(condition, None)
+
+    def before_values(self, batch: list[Row], context: ExecutionContext) -> list[Row]:
+        """At least those rows of the batch whose long values are needed."""
+        passing = batch
+        if self._keep is not None and not self._tested_pointers.are_in(batch):
+            with suppress(SqlError):
+                passing = self._keep(batch, context)
+            note(self._scan, "Rows Removed by Filter", len(batch) - len(passing), context)
+        return passing
 
     def searching(self, decoder: Decoder, context: ExecutionContext) -> Decoder:
         """The decoder, which then skips the leaves that lack a required value."""
@@ -98,8 +122,9 @@ class RowPrefilter:
 
     def _passing(self, run: Run, context: ExecutionContext, *, is_exact: bool) -> Sequence[int]:
         pause_if_due()
-        (keys, values), notes, test = run, context.transaction.notes, self.test
+        (keys, values), notes = run, context.transaction.notes
         batch = self._rows.arrange(values) if self._rows.arrange else values
+        test = None if self._tested_pointers.are_in(batch) else self.test
         found: Sequence[int] = range(len(keys))
         with suppress(SqlError):
             if test and (is_exact or not test(batch[:1], context)):  # Where most rows pass, two tests do not pay.

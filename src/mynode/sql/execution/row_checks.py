@@ -9,6 +9,7 @@ from msgspec.msgpack import Ext
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
+from mynode.relation.long_values import LongValues, Pointers
 from mynode.relation.records import decode_record
 from mynode.relation.schema import Table
 from mynode.sql import plan
@@ -57,11 +58,11 @@ def _constraint_check(rules: plan.RowRules) -> RowCheck:
     ]
     if not rules.checks:
 
-        def check_nulls(rows: Sequence[Row], _: ExecutionContext) -> Sequence[Row]:
+        def check_nulls(rows: Sequence[Row], context: ExecutionContext) -> Sequence[Row]:
             for row in rows:
                 for ordinal in ordinals:
                     if row[ordinal] is None:
-                        raise _null_found(rules, row, ordinal)
+                        raise _null_found(rules, _with_values(rules, row, context), ordinal)
             return rows
 
         return check_nulls
@@ -81,10 +82,10 @@ def _with_conditions(rules: plan.RowRules, ordinals: Sequence[int]) -> RowCheck:
         for row in rows:
             for ordinal in ordinals:
                 if row[ordinal] is None:
-                    raise _null_found(rules, row, ordinal)
+                    raise _null_found(rules, _with_values(rules, row, context), ordinal)
         failed = failing(rows, context)
         if failed:
-            first = failed[0]
+            first = _with_values(rules, failed[0], context)
             rule = next(rule for rule, test in each if test([first], context))
             if rule.not_null is not None:
                 raise _null_found(rules, first, rule.not_null)
@@ -104,6 +105,10 @@ def failing_row(table: Table, row: Row, ordinals: Sequence[int] = ()) -> str:
     ordinals = ordinals or range(len(table.columns))
     shown = ("virtual" if table.columns[at].is_virtual else _shown(row[at]) for at in ordinals)
     return f"Failing row contains ({', '.join(shown)})."
+
+
+def _with_values(rules: plan.RowRules, row: Row, context: ExecutionContext) -> Row:
+    return Pointers(LongValues(rules.table), range(len(rules.table.columns))).followed(context.transaction, row)
 
 
 def _null_found(rules: plan.RowRules, row: Row, ordinal: int) -> NotNullViolationError:

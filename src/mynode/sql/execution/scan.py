@@ -1,7 +1,7 @@
 """The scan by rows. Whatever it reads of a table or an index, its rows pass the same steps:
 
-    ranges or keys ─► runs of items ─► prefilter ─► fetch, for an index ─► decode ─► add the key ─► recheck
-    `key_ranges`      `Transaction`    `prefilter`                                   for a change or a lock
+    ranges or keys ─► runs of items ─► prefilter ─► fetch, for an index ─► decode ─► key, recheck ─► long values
+    `key_ranges`      `Transaction`    `prefilter`                                   to change or lock
 
 Its batches start small and grow, unless all rows will be read, so that a LIMIT keeps the read set small.
 """
@@ -24,6 +24,7 @@ from mynode.mvcc.writeset import KeySet
 from mynode.relation import covering
 from mynode.relation.covering import FromEntries
 from mynode.relation.keys import ABOVE
+from mynode.relation.long_values import POINTING, Pointers
 from mynode.relation.paths import AccessPath, KeyLimits, check_deleted
 from mynode.relation.records import record_decoder, scan_decoder
 from mynode.relation.rows import TableRows
@@ -80,14 +81,15 @@ class TableScan:
     """The operators for a `Scan`, and the steps that they share. It keeps nothing between executions.
 
     Attributes:
-        decoder: for the table's records. Without keys, the scan changes no row, so it may drop the unused columns.
+        decoder: for the table's records.
+        pointers: follows those in the columns whose values are needed.
         from_entries: makes the rows from the path's own items, if the records are not needed.
     """
 
     def __init__(self, node: Scan, rows: TableRows) -> None:
         self.node, self.rows = node, rows
-        encoded = frozenset(range(len(node.table_columns))) - node.decoded
-        self.decoder = scan_decoder(node.table, encoded, encoded - node.passed if node.key is None else frozenset())
+        self.decoder = scan_decoder(node.table, frozenset(range(len(node.table_columns))) - node.decoded)
+        self.pointers = Pointers(rows.long_values, node.decoded if node.passes_pointers else node.decoded | node.passed)
         self.from_entries: FromEntries | None = _without_columns if node.reads is Reads.NOTHING else None
         if node.reads is Reads.ENTRIES and node.path is not None:
             self.from_entries = covering.from_entries(node.table, node.path, {*node.decoded, *node.passed})
@@ -141,7 +143,7 @@ class TableScan:
             sift = [partial(tested.entries, decoder, context)] if is_exact and tested else []
             first = 1 if is_exact else first or _MANY_LOOKUPS
             runs = transaction.scan_runs(*limits, reverse=node.reverse, first=first, longest=ROWS_PER_BATCH, sift=sift)
-            return self._batches(self._fetched(runs, transaction), transaction)
+            return self._batches(self._fetched(runs, transaction), transaction, context)
         if self._fetches or (is_exact and not tested):
             return self._of_items(transaction.scan(*limits, reverse=node.reverse), transaction, first)
         steps = (
@@ -154,10 +156,9 @@ class TableScan:
             longest=ROWS_PER_BATCH,
             decoder=None if self.from_entries else prefilter.searching(decoder, context) if prefilter else decoder,
             all_keys=node.key is not None,
-            reads_long=node.reads is not Reads.NOTHING,
             sift=steps,
         )
-        return self._batches(runs, transaction)
+        return self._batches(runs, transaction, context)
 
     def _with_prefixes(self, path: AccessPath, prefixes_in: Callable[[ExecutionContext], list[bytes]]) -> Batches:
         """Starting a scan for each prefix would take longer than finding its few items."""
@@ -183,7 +184,7 @@ class TableScan:
                 elif few:
                     keys, values = map(list, zip(*(few[::-1] if node.reverse else few), strict=True))
                     runs = self._fetched([(keys, values)], transaction) if self._fetches else [(keys, values)]
-                    yield from self._batches(runs, transaction)
+                    yield from self._batches(runs, transaction, context)
 
         return run
 
@@ -210,21 +211,26 @@ class TableScan:
             return partial(_entries_at, self.from_entries)
         decode = record_decoder(self.rows.table, self.decoder.decode_used)
         with_key, is_locked = self.node.key is not None, self.node.is_locked
+        follow = self.pointers.followed
 
         def by_primary_key(transaction: Transaction, keys: Iterable[bytes]) -> list[Row]:
-            get = transaction.for_scan(is_locked=is_locked).get
+            search = transaction.for_scan(is_locked=is_locked)
             found: list[Row] = []
             for key in keys:
-                record = get(key)
+                record = search.get(key)
                 if record is not None:
-                    row = decode(record)
+                    row = follow(search, decode(record)) if record[0] == POINTING else decode(record)
                     found.append((*row, key) if with_key else row)
             return rechecked(found, transaction) if is_locked else found
 
         def by_index(transaction: Transaction, keys: Iterable[bytes]) -> list[Row]:
             search = transaction.for_scan(is_locked=is_locked)
-            items = [item for key in keys if (item := path.find(search, key)) is not None]
-            found = [(*decode(record), key) if with_key else decode(record) for key, record in items]
+            found: list[Row] = []
+            for entry in keys:
+                if (item := path.find(search, entry)) is not None:
+                    key, record = item
+                    row = follow(search, decode(record)) if record[0] == POINTING else decode(record)
+                    found.append((*row, key) if with_key else row)
             return rechecked(found, transaction) if is_locked else found
 
         return by_primary_key if path.is_primary else by_index
@@ -253,7 +259,7 @@ class TableScan:
         runs = runs_of(items, *((1, 1, 1) if self._is_exact(transaction) else (first or later, later, ROWS_PER_BATCH)))
         if self._fetches:
             return self._batches(self._fetched(runs, transaction), transaction)
-        return self._batches(runs, transaction, self.decoder)
+        return self._batches(runs, transaction, decoder=self.decoder)
 
     def of_keys(self, keys: Iterable[bytes], transaction: Transaction) -> Iterator[list[Row]]:
         """The rows with these keys, each of which is costly to find."""
@@ -273,11 +279,26 @@ class TableScan:
                     keys, values = existing(keys, values)
                 yield keys, values
 
+    def completed(self, decoded: list[Row], transaction: Transaction) -> list[Row]:
+        """The rows for what the `decoder` has returned. Long values end the list early."""
+        rows = self.rows.arrange(decoded) if self.rows.arrange else decoded
+        return self.pointers.first(transaction, rows) if self.pointers.are_in(rows) else rows
+
     def _batches(
-        self, runs: Iterable[Run], transaction: Transaction, decoder: Decoder | None = None
+        self,
+        runs: Iterable[Run],
+        transaction: Transaction,
+        context: ExecutionContext | None = None,
+        decoder: Decoder | None = None,
     ) -> Iterator[list[Row]]:
-        """A batch for each run. Give the `decoder` if the runs still have records."""
-        node, arrange, from_entries = self.node, self.rows.arrange, self.from_entries
+        """A batch for each run, or several if it has long values.
+
+        Args:
+            context: for the prefilter that comes before the long values.
+            decoder: give it if the runs still have records.
+        """
+        node, arrange, from_entries, pointers = self.node, self.rows.arrange, self.from_entries, self.pointers
+        may_point = bool(pointers.ordinals)
         for keys, values in runs:
             pause_if_due()
             if from_entries:
@@ -287,7 +308,14 @@ class TableScan:
             batch = arrange(batch) if arrange else batch
             if node.key is not None:
                 batch = list(map(add, batch, zip(keys)))
-            yield rechecked(batch, transaction) if node.is_locked else batch
+            batch = rechecked(batch, transaction) if node.is_locked else batch
+            may_point = may_point and not pointers.are_ruled_out(transaction, batch)
+            if not (may_point and pointers.are_in(batch)):
+                yield batch
+                continue
+            if context and self.prefilter and node.budget is None:
+                batch = self.prefilter.before_values(batch, context)
+            yield from pointers.batches(transaction, batch)
 
 
 def _without_columns(keys: Sequence[bytes], _: Sequence[bytes]) -> list[Row]:

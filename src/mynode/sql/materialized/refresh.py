@@ -138,7 +138,8 @@ def _write_differences(table: Table, context: ExecutionContext) -> None:
         differing: list[Row] = []
         for row in with_pauses(batch):
             key = index.find(transaction, row)
-            if key is None or transaction.read_again(key) != rows.encode(row):
+            record = key and transaction.read_again(key)
+            if not (key and record) or rows.long_values.whole(transaction.read_again, record) != rows.encode(row):
                 differing.append(row)
             elif key in unchanged:
                 raise CardinalityError(

@@ -371,7 +371,7 @@ class _Change:
         if record is None or (self._context.routines and transaction.read_again(key) != record):
             raise changed_by_routine()
         transaction.notes.need(key, FOR_NO_KEY_UPDATE)
-        return writer, writer.leaf.rows.decode(record)
+        return writer, writer.leaf.rows.row_of(transaction, record)
 
     def delete(self, key: bytes, record: bytes | None) -> Row | None:
         writer, old = self._found(key, record)

@@ -265,7 +265,7 @@ def _has_misplaced_row(leaf: Node, moved: Iterable[Node], context: ExecutionCont
     rows = TableRows(leaf.table)
     for _, record in context.transaction.scan(rows.low, rows.high):
         pause_if_due()
-        if not leaf.contains(rows.decode(record)):
+        if not leaf.contains(rows.row_of(context.transaction, record)):
             return True
     return False
 
@@ -368,7 +368,7 @@ def _refuse_referenced(node: Node, child: Table, key: ForeignKey, context: Execu
     )
     for _, record in context.transaction.scan(rows.low, rows.high):
         pause_if_due()
-        values = reference.of_child(rows.decode(record))
+        values = reference.of_child(rows.keys_of(context.transaction, record))
         if values is not None and reference.has_parent(context.transaction, values):
             raise ForeignKeyViolationError(
                 f'removing partition "{node.table.name}" violates foreign key constraint "{key.name}"',

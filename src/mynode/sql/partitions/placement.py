@@ -41,7 +41,7 @@ def place_rows(table: Table, context: ExecutionContext) -> None:
             for keys, records in source.batches(transaction, "moving rows"):
                 leaving: dict[Node, list[Row]] = {}
                 for key, record in zip(with_pauses(keys), records, strict=True):
-                    row = to_root(source.decode(record))
+                    row = to_root(source.decode_short(record))
                     if root.child_for(root.key_of(row)) is not child:
                         target, own = root.descend(row)
                         leaving.setdefault(target, []).append(own)

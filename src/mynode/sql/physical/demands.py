@@ -33,6 +33,7 @@ class Demand(Frozen):
         first_batch: so many rows may be enough.
         is_filtered: a filter lies between the node and the LIMIT that `first_batch` comes from.
         looked_at: the columns whose values matter. The others are only stored again, or dropped. None means all.
+        stay_in_place: those others are at most stored again in their own rows, so their long values are not needed.
         in_any_order: the rows go to an UPDATE or DELETE through filters and projections alone.
     """
 
@@ -40,6 +41,7 @@ class Demand(Frozen):
     first_batch: FirstBatch | None = None
     is_filtered: bool = False
     looked_at: Set[PlanColumn] | None = None
+    stay_in_place: bool = False
     in_any_order: bool = False
 
 
@@ -71,9 +73,9 @@ def demands_below(node: plan.QueryNode, demand: Demand) -> Iterable[tuple[plan.Q
             elif isinstance(node, plan.LookupJoin):  # One left row may have all the wanted partners.
                 second = Demand(second.is_whole, demand.first_batch, demand.is_filtered)
     if demand.looked_at is not None and (looked_at := _looked_at_below(node, demand.looked_at)) is not None:
-        first = replace(first, looked_at=looked_at)
+        first = replace(first, looked_at=looked_at, stay_in_place=demand.stay_in_place)
         if isinstance(node, (plan.HashJoin, plan.LookupJoin)):
-            second = replace(second, looked_at=looked_at)
+            second = replace(second, looked_at=looked_at, stay_in_place=demand.stay_in_place)
     return zip(below, (first, second), strict=False)
 
 

@@ -101,18 +101,24 @@ class Lowering:
                 lowered[at] = self.node(*waiting[at], [lowered[each] for each in range(ends[at], ends[at + 1])])
         return lowered[0]
 
-    def at_once(self, node: plan.QueryNode) -> RowNode | None:
+    def at_once(self, node: plan.QueryNode, demand: Demand = SOME_ROWS) -> RowNode | None:
         """The input of an `AtOnce`, if the query reads one row by its key, and only filters, projects and limits it."""
         match node:
             case plan.PathScan() if is_single_row(node):
-                return lowered_scan(node, SOME_ROWS)
-            case plan.Filter() if source := self.at_once(node.input):
+                return lowered_scan(node, demand)
+            case plan.Filter() if source := self._input_at_once(node, demand):
                 return physical.Compute(node, source, node.condition, None)
-            case plan.Project() if source := self.at_once(node.input):
+            case plan.Project() if source := self._input_at_once(node, demand):
                 return _projected(node, source)
             case plan.Limit() if source := self.at_once(node.input):
                 return physical.Limit(node, source, (node.limit, node.offset))
         return None
+
+    def _input_at_once(self, node: plan.Filter | plan.Project, demand: Demand) -> RowNode | None:
+        if demand.looked_at is None:
+            return self.at_once(node.input)
+        (below,) = demands_below(node, demand)
+        return self.at_once(*below)
 
     def node(self, node: plan.QueryNode, demand: Demand, below: Sequence[RowNode]) -> RowNode:
         """The physical node for a logical one whose inputs are lowered already."""

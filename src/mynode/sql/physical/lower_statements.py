@@ -8,8 +8,10 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Set
 
+from mynode.relation.long_values import can_be_apart
 from mynode.relation.names import RelationKey
 from mynode.relation.rows import TableRows
+from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.demands import ALL_ROWS, Demand, demands_below
@@ -26,7 +28,7 @@ from mynode.sql.physical.statements import (
 )
 from mynode.sql.plan.effects import computes_volatile
 from mynode.sql.plan.expressions import PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import only_inserts, outer_columns
+from mynode.sql.plan.parts import assigned_by, only_inserts, outer_columns
 
 
 class StatementLowering(Lowering):
@@ -36,6 +38,7 @@ class StatementLowering(Lowering):
         super().__init__(uses_routines=uses_routines, calls_writers=calls_writers)
         self._tables = tables
         self._among_changes = False
+        self._upserted: Table | None = None
 
     def statement(self, node: plan.DataPlan) -> DataStatement:
         """The physical plan of a query or a change."""
@@ -75,6 +78,7 @@ class StatementLowering(Lowering):
 
     def _change(self, node: plan.ChangePlan, given: RowNode | None = None) -> Change:
         self.is_interleaved |= self.calls_writers
+        self._upserted = node.table if isinstance(node, plan.Insert) and assigned_by(node) else None
         demand = ALL_ROWS
         if node.table.partitioning is not None:
             writing = Writing.TO_PARTITIONS
@@ -85,7 +89,9 @@ class StatementLowering(Lowering):
             writing = Writing.IN_BATCHES
             if not (self._among_changes or isinstance(node.input, plan.ValueRows)):
                 looked_at = _looked_at(node, self._tables[node.table.key])
-                demand = Demand(is_whole=True, looked_at=looked_at, in_any_order=not isinstance(node, plan.Insert))
+                stay = isinstance(node, plan.Delete) or (isinstance(node, plan.Update) and not node.moves)
+                is_insert = isinstance(node, plan.Insert)
+                demand = Demand(is_whole=True, looked_at=looked_at, stay_in_place=stay, in_any_order=not is_insert)
         key_ordinal = None if isinstance(node, plan.Insert) else len(node.table.columns)
         if given is not None:
             source = given
@@ -127,7 +133,7 @@ class StatementLowering(Lowering):
         if self._among_changes:
             rows = self.query(node, demand)
             return physical.AmongChanges(node, rows, key_ordinal)
-        if (single := self.at_once(node)) is not None:
+        if (single := self.at_once(node, demand)) is not None:
             at_once = physical.AtOnce(node, single)
             return physical.BeforeStatement(node, at_once) if self.is_interleaved else at_once
         rows = self.query(node, demand)
@@ -135,7 +141,8 @@ class StatementLowering(Lowering):
             return rows
         if isinstance(node, plan.Project) and isinstance(node.input, plan.FunctionRows) and node.input.count:
             return physical.Numbered(node, rows, node.values, node.input.count)
-        return rows if _ignores_later_writes(node, in_any_order=demand.in_any_order) else physical.Gather(node, rows)
+        is_unaffected = _ignores_later_writes(node, self._upserted, in_any_order=demand.in_any_order)
+        return rows if is_unaffected else physical.Gather(node, rows)
 
 
 def _per_row(node: plan.ChangePlan) -> Iterator[tuple[str, plan.PerRow]]:
@@ -166,14 +173,14 @@ def _looked_at(change: plan.ChangePlan, rows: TableRows) -> Set[PlanColumn] | No
     In `UPDATE t SET n = n + 1`, decoding and encoding the timestamps and NUMERICs of `t` would take longer than all the
     rest. Only NOT NULL and the text of an error look at such a pass-through column, and they know encoded values.
     """
-    ordinals = rows.keyed_columns()  # Foreign keys refer to keyed columns.
+    ordinals = rows.keyed_columns()
     if not isinstance(change, plan.Delete):
         if change.guards or (isinstance(change, plan.Insert) and change.on_conflict):
             return None
         rules = change.rules
         ruled = columns_of([*(check.condition for check in rules.checks), *(value for _, value in rules.generated)])
         ordinals.update(at for at, column in enumerate(rules.columns) if column in ruled)
-        ordinals.update(at for key in change.table.foreign_keys for at in key.columns)
+        ordinals.update(at for at in assigned_by(change) if can_be_apart(change.table.columns[at]))
     needed = {change.input.columns[at] for at in ordinals}
     if change.returning is not None:
         returned = change.returning.values
@@ -181,15 +188,20 @@ def _looked_at(change: plan.ChangePlan, rows: TableRows) -> Set[PlanColumn] | No
     return needed
 
 
-def _ignores_later_writes(node: plan.QueryNode, *, in_any_order: bool) -> bool:
+def _ignores_later_writes(node: plan.QueryNode, upserted: Table | None, *, in_any_order: bool) -> bool:
     """Whether the query is unaffected by writes after its first row. A single scan is; index look-ups are not.
 
     But a scan that may return its rows `in_any_order` can look them up: the statement changes only those that it has
     returned. It must still have a single range, since a later one would see the entries that were written until then.
+
+    A scan reads a long value only when its row is due. By then, it may be replaced in the `upserted` table.
     """
     match node:
         case plan.Filter() | plan.Project() | plan.Limit():
-            return _ignores_later_writes(node.input, in_any_order=in_any_order and not isinstance(node, plan.Limit))
+            in_any_order &= not isinstance(node, plan.Limit)
+            return _ignores_later_writes(node.input, upserted, in_any_order=in_any_order)
+        case plan.PathScan(table=table) if upserted and (table.id == upserted.id or table.partition):
+            return False
         case plan.PathScan(path=path, access=access, search=None, partitions=None):
             is_one_range = isinstance(access, (plan.FullScan, plan.KeyRange)) or (
                 isinstance(access, plan.KeyPoints) and len(access.keys) == 1

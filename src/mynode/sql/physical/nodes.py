@@ -95,11 +95,13 @@ class Prefilter(Frozen):
         values: the ordinals of columns that must contain one of a few values. Leaves without their bytes are skipped.
         before_locks: a condition without effects that is tested before a row is prepared for locking.
         on_vectors: a scan of the columns of such a condition. Only the rows that pass its prefilter are fetched.
+        before_values: a condition like that which is tested before the long values of other columns are read.
     """
 
     values: tuple[tuple[int, tuple[Expression, ...]], ...]
     before_locks: Expression | None
     on_vectors: VectorScan | None = None
+    before_values: Expression | None = None
 
 
 class RowBudget(Frozen, eq=False):
@@ -120,6 +122,7 @@ class Scan(TableAccess):
         decoded: the ordinals of the columns that an operator looks at.
         passed: those of the pass-through columns, which a change only copies into a new record. They can stay encoded.
             Columns that are neither decoded nor passed can have any value.
+        passes_pointers: the passed columns stay in their rows, so they need no long values (`relation.long_values`).
         is_read_whole: all its rows will be read, so even the first batch is full.
         in_any_order: it may fetch the rows of an index in the order of the table.
         has_few_per_key: each key of a `plan.KeyPoints` probably has only a few entries.
@@ -128,6 +131,7 @@ class Scan(TableAccess):
     reads: Reads
     decoded: frozenset[int]
     passed: frozenset[int]
+    passes_pointers: bool
     key: PlanColumn | None
     reverse: bool
     search: plan.IndexSearch | None

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from typing import Final
 
 from mynode.relation.leaf_search import MOST_VALUES
+from mynode.relation.long_values import can_be_apart
 from mynode.sql import plan
 from mynode.sql.functions.comparison import EQUALITY
 from mynode.sql.optimizer.estimate import estimated_rows
@@ -49,6 +50,7 @@ def lowered_scan(node: plan.PathScan, demand: Demand) -> Scan:
         reads=_reads(node),
         decoded=used - passed,
         passed=passed,
+        passes_pointers=demand.stay_in_place,
         key=node.key,
         reverse=node.reverse,
         search=node.search,
@@ -87,9 +89,20 @@ def prefilter(scan: Scan, condition: Expression) -> Prefilter | None:
         return None
     values = tuple(_required_values(scan, condition)) if scan.reads is Reads.RECORDS else ()
     if not scan.is_locked or (scan.reads is Reads.FETCHED_RECORDS and scan.is_read_whole):
-        return Prefilter(values, None) if values else None
-    early = tuple(early_parts((part for part in conjuncts(condition) if scan.key not in columns_in(part)), is_built_in))
+        first = conjunction(_early(scan, condition)) if _may_spare_values(scan, condition) else None
+        return Prefilter(values, None, before_values=first) if values or first else None
+    early = _early(scan, condition)
     return Prefilter(values, conjunction(early), _on_vectors(scan, early)) if values or early else None
+
+
+def _early(scan: Scan, condition: Expression) -> tuple[Expression, ...]:
+    return tuple(early_parts((part for part in conjuncts(condition) if scan.key not in columns_in(part)), is_built_in))
+
+
+def _may_spare_values(scan: Scan, condition: Expression) -> bool:
+    """Whether it can return long values that the condition does not need."""
+    long = [scan.table_columns[at] for at in scan.decoded | scan.passed if can_be_apart(scan.table.columns[at])]
+    return bool(long) and not scan.is_locked and not columns_in(condition).issuperset(long)
 
 
 def _on_vectors(scan: Scan, conditions: Sequence[Expression]) -> VectorScan | None:

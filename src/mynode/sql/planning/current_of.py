@@ -46,7 +46,7 @@ def is_current(scan: plan.Scan, cursor: Expression, calls: TypedCalls, tables: T
 
     def value(ordinal: int, context: _Context, name: str) -> Value:
         record = context.transaction.get(find(context, name))
-        return None if record is None else rows.decode(record)[ordinal]
+        return None if record is None else rows.keys_of(context.transaction, record)[ordinal]
 
     tests = []
     for ordinal in table.primary_key.columns:

@@ -82,7 +82,7 @@ class _Children:
             self._keys = {}
         for key in with_pauses(written) if self._keys else ():
             if rows.low < key < rows.high and (record := self._transaction.read_again(key)) is not None:
-                self._add(key, rows.decode(record))
+                self._add(key, rows.keys_of(self._transaction, record))
 
     def of(self, parent: Row) -> Iterator[tuple[bytes, Row]]:
         """Like `Reference.children`."""
@@ -92,7 +92,8 @@ class _Children:
             return
         for key in with_pauses(sorted(keys)):
             record = self._transaction.read_again(key)
-            if record is not None and reference.of_child(row := reference.child.decode(record)) == parent:
+            row = None if record is None else reference.child.row_of(self._transaction, record)
+            if row is not None and reference.of_child(row) == parent:
                 yield key, row
 
 

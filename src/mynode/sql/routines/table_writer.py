@@ -107,7 +107,7 @@ class TableWriter:
         return *old, key
 
     def _found(self, key: bytes, record: bytes | None, action: str) -> Row:
-        old = self._rows.decode(self._unchanged(key, record, action))
+        old = self._rows.row_of(self._context.transaction, self._unchanged(key, record, action))
         self._context.transaction.notes.need(key, FOR_NO_KEY_UPDATE)  # A trigger acts on it, even if it skips the row.
         return old
 

@@ -51,6 +51,8 @@ def test_memory_is_a_fraction_of_the_values(database, query, monkeypatch, tmp_pa
     monkeypatch.setattr(intake, "_BATCH_BYTES", 2 * LENGTH)
     monkeypatch.setattr("mynode.storage.nodes.MAX_PART_BYTES", LENGTH // 2)
     monkeypatch.setattr("mynode.mvcc.transaction.MAX_PART_BYTES", LENGTH // 2)
+    monkeypatch.setattr("mynode.relation.long_values.MAX_PART_BYTES", LENGTH // 2)
+    monkeypatch.setattr("mynode.relation.long_values.VALUE_CACHE.limit_bytes", 0)
     monkeypatch.setattr("mynode.sql.execution.dependent_join.KEPT_DIGESTS_BYTES", LENGTH)
     monkeypatch.setattr("mynode.sql.execution.dependent_join.DOMAIN_BYTES", 2 * LENGTH)
     sql = f"SELECT sum(length(content)) FROM ({query.format(ids=LONG_IDS)} LIMIT 99999) AS q (content)"

@@ -38,7 +38,8 @@ NIL: Final = 0xC0
 INTEGER_TAGS: Final = (*range(0x80), *range(0xE0, 0x100), *range(0xCC, 0xD4))
 _SHORT_ARRAY: Final = 0x90
 _SHORT_ARRAY_LENGTHS: Final = 16
-_ARRAY_16: Final = 0xDC
+_COUNT_BYTES: Final = np.array([{0xDC: 2, 0xDD: 4}.get(tag, 0) for tag in range(256)])
+"""For the tag of an array, the size of the count that follows it."""
 _EXT_8: Final = 0xC7
 _WORD: Final = 8
 _PADDING: Final = bytes(32)
@@ -160,10 +161,10 @@ def offsets_of(buffer: Buffer, records: Sequence[bytes], slots: int) -> list[Arr
     lengths = np.fromiter(map(len, records), np.int64, len(records))
     starts = np.cumsum(lengths) - lengths + len(_PADDING)
     tags = buffer.bytes.take(starts)
-    is_wide = tags == _ARRAY_16
-    if np.where(is_wide, buffer.pairs[starts + 1].byteswap(), tags & 0x0F).min() < slots:
+    count_bytes = _COUNT_BYTES.take(tags)
+    if np.where(count_bytes, buffer.pairs[starts + count_bytes - 1].byteswap(), tags & 0x0F).min() < slots:
         return None
-    offsets = [starts + 1 + 2 * is_wide]
+    offsets = [starts + 1 + count_bytes]
     for _ in range(slots):
         ends = buffer.ends(offsets[-1])
         if ends is None:

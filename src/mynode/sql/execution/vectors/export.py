@@ -63,7 +63,8 @@ def exported(
 
     records: list[bytes] = []
     count = size_bytes = 0
-    for _, run in transaction.scan_runs(*limits, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH):
+    runs = transaction.scan_runs(*limits, first=ROWS_PER_BATCH, longest=ROWS_PER_BATCH)
+    for run in (part for _, each in runs for part in table.long_values.inlined_parts(transaction, each, ordinals)):
         pause_if_due()
         records += run
         count, size_bytes = count + len(run), size_bytes + sum(map(len, run))

@@ -25,6 +25,7 @@ _DECODED_BYTES: Final = 2 * MIB
 """So many records are decoded at once, which takes about a millisecond for each column."""
 
 type _Decode = Callable[[Sequence[bytes], Sequence[int], Transaction], Batch]
+type _Split = Callable[[Sequence[bytes], Sequence[int]], Iterator[tuple[Sequence[bytes], int]]]
 
 
 class Fields:
@@ -33,10 +34,11 @@ class Fields:
     Attributes:
         names: for each id, what its vector depends on besides the records. The cache knows it by this name.
         decoded: returns the vectors with these ids, for a portion of records that the transaction has read.
+        split: `LongValues.portions` for the vectors with these ids.
     """
 
-    def __init__(self, names: Mapping[int, Hashable], decode: _Decode) -> None:
-        self.names, self.decoded = names, decode
+    def __init__(self, names: Mapping[int, Hashable], decode: _Decode, split: _Split) -> None:
+        self.names, self.decoded, self.split = names, decode, split
         self._ids = {name: id_ for id_, name in names.items()}
 
     def by_ids(self, vectors: Mapping[Hashable, Vector]) -> dict[int, Vector]:
@@ -48,8 +50,12 @@ class Fields:
     ) -> Iterator[Sequence[Vector]]:
         """See `revisions.Decode`."""
         ids = [self._ids[name] for name in names]
-        for portion in regrouped([each] for each in records):
+        for portion in self.portions(([each] for each in records), ids):
             yield list(self.decoded(portion, ids, reader).vectors(ids).values())
+
+    def portions(self, runs: Iterable[Sequence[bytes]], ids: Sequence[int]) -> Iterator[Sequence[bytes]]:
+        """The records in portions that are fit for decoding these vectors, and not empty."""
+        return (portion for records in _regrouped(runs) for portion, _ in self.split(records, ids))
 
 
 def fields_of(node: VectorScan, table: TableRows) -> Callable[[ExecutionContext], Fields]:
@@ -67,10 +73,17 @@ def fields_of(node: VectorScan, table: TableRows) -> Callable[[ExecutionContext]
         for id_, each in members.items()
     }
 
+    def sources_of(ids: Sequence[int]) -> dict[int, int]:
+        sources = (members[id_].document.id if id_ in members else id_ for id_ in ids)
+        return {id_: ordinals[id_] for id_ in sources}
+
+    def split(records: Sequence[bytes], ids: Sequence[int]) -> Iterator[tuple[Sequence[bytes], int]]:
+        return table.long_values.portions(records, sources_of(ids).values())
+
     def bound(context: ExecutionContext) -> Fields:
-        def decode(records: Sequence[bytes], ids: Sequence[int], _reader: Transaction) -> Batch:
-            sources = list(dict.fromkeys(members[id_].document.id if id_ in members else id_ for id_ in ids))
-            vectors = decoded(records, table, [ordinals[id_] for id_ in sources])
+        def decode(records: Sequence[bytes], ids: Sequence[int], reader: Transaction) -> Batch:
+            used = list((sources := sources_of(ids)).values())
+            vectors = decoded(table.long_values.all_inlined(reader, records, used), table, used)
             batch = Batch(len(records), dict(zip(sources, vectors, strict=True)))
             return batch.beside({id_: computers[id_](batch, context) for id_ in ids if id_ in members}, ids)
 
@@ -78,7 +91,7 @@ def fields_of(node: VectorScan, table: TableRows) -> Callable[[ExecutionContext]
             id_: (stored[each.document.id], each.column.type, exact(paths[id_](context)), _operators(each.call))
             for id_, each in members.items()
         }
-        return Fields(own | more, decode)
+        return Fields(own | more, decode, split)
 
     return bound
 
@@ -88,8 +101,7 @@ def _operators(call: Expression) -> Hashable:
     return (_operators(call.arguments[0]), call.function.name, len(call.arguments)) if isinstance(call, Call) else ()
 
 
-def regrouped(runs: Iterable[Sequence[bytes]]) -> Iterator[Sequence[bytes]]:
-    """The records in portions that are fit for decoding, and not empty."""
+def _regrouped(runs: Iterable[Sequence[bytes]]) -> Iterator[Sequence[bytes]]:
     records: list[bytes] = []
     size_bytes = 0
     for values in runs:

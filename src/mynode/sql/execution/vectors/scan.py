@@ -33,7 +33,7 @@ from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.execution.vectors import revisions
 from mynode.sql.execution.vectors.columns import BATCH_ROWS, Batch, Mask, Vector, portions
 from mynode.sql.execution.vectors.expressions import Test, tester
-from mynode.sql.execution.vectors.fields import Fields, fields_of, regrouped
+from mynode.sql.execution.vectors.fields import Fields, fields_of
 from mynode.sql.execution.vectors.revisions import Columns, Keys, Layout
 from mynode.sql.physical.nodes import Node, VectorScan
 from mynode.sql.plan.expressions import columns_of
@@ -152,8 +152,8 @@ class ColumnScan:
             elif prefilter is None:
                 yield from _read(part, ids, kept)
             else:
-                passed = _prefiltered(part, prefilter, kept, context)
-                yield from (part.fields.decoded(records, ids, part.reader) for records in regrouped(passed))
+                passed = fields.portions(_prefiltered(part, prefilter, kept, context), ids)
+                yield from (fields.decoded(records, ids, part.reader) for records in passed)
 
     def passing_rows(self, user: Node, decoder: Decoder, context: ExecutionContext) -> Iterator[Run]:
         """For a scan that locks: at least the rows that pass the prefilter. Nothing enters the read set."""
@@ -173,9 +173,10 @@ class ColumnScan:
 
     def decoding_us(self, context: ExecutionContext) -> float:
         """About how long it takes to decode what the cache lacks, per row of the whole table."""
-        view, by_id = context.transaction.view, self._fields(context).names
+        view, fields = context.transaction.view, self._fields(context)
         whole = list(COLUMN_CACHE.stretches(view, self._whole, *self._whole, self._twigs))
-        names = [by_id[id_] for id_ in (by_id if self._prefilter is None else self._prefilter.columns)]
+        ids = list(fields.names) if self._prefilter is None else self._prefilter.columns
+        names = [fields.names[id_] for id_ in ids]
         costs = [revisions.revising_us(each, names, view) for each in whole]
         row_us = sum(filter(None, costs)) / max(1, view.tree.estimated_count(*self._whole))
         if None not in costs:
@@ -183,7 +184,8 @@ class ColumnScan:
         first = whole[costs.index(None)]
         runs = context.transaction.unrecorded().scan_runs(first.low, first.high, first=_SAMPLE, longest=_SAMPLE)
         _, records = next(runs, ((), ()))
-        record_bytes = sum(map(len, records)) / max(1, len(records))
+        apart_bytes = sum(size_bytes for _, size_bytes in fields.split(records, ids))
+        record_bytes = (sum(map(len, records)) + apart_bytes) / max(1, len(records))
         decoded_us = max(revisions.DECODED_ROW_US, record_bytes * revisions.DECODED_BYTE_US)
         return row_us + costs.count(None) / len(whole) * decoded_us
 
@@ -267,7 +269,7 @@ def _prefiltered(
         yield from ([part.reader.get(key) or unreachable("the row exists")] for key in kept.keys(passes))
     else:
         flags = iter(passes.tolist())
-        yield from (list(compress(records, flags)) for _, records in _records(part))
+        yield from (list(compress(records, flags)) for _, records in _records(part, ()))
 
 
 def _by_records(
@@ -277,7 +279,7 @@ def _by_records(
     keys: list[bytes] = []
     batches: list[Batch] = []
     size_bytes = count = 0
-    for own, records in _records(part):
+    for own, records in _records(part, prefilter.columns):
         tested = part.fields.decoded(records, prefilter.columns, part.reader)
         mask, size_bytes = prefilter.passing(tested, context), size_bytes + tested.size_bytes
         if part.is_whole and size_bytes <= revisions.most_bytes():
@@ -302,7 +304,7 @@ def _read(part: _Part, ids: Sequence[int], kept: _Kept | None) -> Generator[Batc
         rows = slice(returned, returned + len(keys))
         return _in_batches(Batch(len(keys), {**{id_: each.take(rows) for id_, each in known.items()}, **new}))
 
-    for own, records in _records(part):
+    for own, records in _records(part, missing):
         if size_bytes > revisions.most_bytes() or len(keys) > 2 * BATCH_ROWS:
             yield from beside_known(_vectors(batches, missing))
             keys, batches, returned, size_bytes = [], [], returned + len(keys), 0
@@ -345,8 +347,8 @@ def _drained(batches: Generator[Batch, None, bool]) -> bool:
             return bool(stop.value)
 
 
-def _records(part: _Part) -> Iterator[tuple[list[bytes], Sequence[bytes]]]:
-    """The keys and the records, in portions that are not empty."""
+def _records(part: _Part, ids: Sequence[int]) -> Iterator[tuple[list[bytes], Sequence[bytes]]]:
+    """The keys and the records, in `Fields.portions`."""
     keys: list[bytes] = []
 
     def runs() -> Iterator[list[bytes]]:
@@ -354,6 +356,6 @@ def _records(part: _Part) -> Iterator[tuple[list[bytes], Sequence[bytes]]]:
             keys.extend(own)
             yield values
 
-    for records in regrouped(runs()):
-        yield keys, records
-        keys = []
+    for records in part.fields.portions(runs(), ids):
+        yield keys[: len(records)], records
+        del keys[: len(records)]
