@@ -89,8 +89,11 @@ def written_as(path: SearchPath) -> SearchPath:
 def for_role(path: SearchPath, role: str, closed: Collection[str] = ()) -> SearchPath:
     """The search path while this is the current role, without the schemas that are `closed` to it."""
     written = written_as(path)
-    if "$user" not in written and not closed:
-        return written
+    return _resolved(written, role, frozenset(closed)) if "$user" in written or closed else written
+
+
+@lru_cache(maxsize=256)
+def _resolved(written: SearchPath, role: str, closed: frozenset[str]) -> SearchPath:
     names = (role if name == "$user" else name for name in written)
     resolved = _PathOfRole(name for name in names if name not in closed)
     resolved.written, resolved.role = written, role

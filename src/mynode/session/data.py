@@ -662,7 +662,7 @@ class SessionData:
         """The value of a setting. With the following methods, this is `sql.functions.system.SessionSettings`."""
         if name in (AUTHORIZATION, DEFERRABLE, IN_HOT_STANDBY, ISOLATION, READ_ONLY):
             return self.computed_settings()[name]
-        if "." in name and not any(name in each for each in (self.state.settings.changed, self.own_names, SETTINGS)):
+        if "." in name and not (name in SETTINGS or name in self.state.settings.changed or name in self.own_names):
             raise UndefinedSettingError(f'unrecognized configuration parameter "{name}"', position=position)
         return self.state.settings.get(name, position)
 

@@ -29,6 +29,7 @@ from mynode.base.sql_errors import (
     SqlError,
     SqlSyntaxError,
 )
+from mynode.relation.catalog import changes_catalog
 from mynode.relation.definitions import is_bound
 from mynode.relation.indexes import IndexTooBigError
 from mynode.relation.known_catalog import lasting_plans
@@ -95,14 +96,9 @@ class Result(Frozen):
     rest: OpenQuery | None = None
 
 
-def _run(
-    prepared: PreparedStatement,
-    context: ExecutionContext,
-    names: Sequence[str],
-    most: int | None,
-    into: Sink | None,
-) -> tuple[list[Row], Completion]:
+def _run(ready: _Ready, context: ExecutionContext, most: int | None, into: Sink | None) -> tuple[list[Row], Completion]:
     """Run a statement to its end, or until it has returned `most` rows. For the rows, see `Result`."""
+    prepared = ready.prepared
     execution, rows = prepared.run(context), list[Row]()
     try:
         while most is None or len(rows) < most:
@@ -110,7 +106,7 @@ def _run(
             if prepared.as_values is not None:
                 batch = list(map(prepared.as_values, batch))
             if into is not None:
-                into(batch, names, prepared.column_types)
+                into(batch, ready.names, ready.types)
             elif len(rows) < 2:
                 rows += batch
     except StopIteration as ended:
@@ -119,8 +115,31 @@ def _run(
     return rows, Completion("SELECT", len(rows))
 
 
-def _give(prepared: PreparedStatement, names: Sequence[str], into: Sink, batch: list[Row]) -> None:
-    into(batch if prepared.as_values is None else list(map(prepared.as_values, batch)), names, prepared.column_types)
+def _give(ready: _Ready, into: Sink, batch: list[Row]) -> None:
+    as_values = ready.prepared.as_values
+    into(batch if as_values is None else list(map(as_values, batch)), ready.names, ready.types)
+
+
+class _Ready(Frozen):
+    """A plan, with what each of its runs would otherwise derive again.
+
+    Attributes:
+        names, types: those of `Result`.
+        has_locks: see `Frame._with_locks`.
+    """
+
+    prepared: PreparedStatement
+    names: tuple[str, ...]
+    types: Sequence[SqlType]
+    is_query: bool
+    has_locks: bool
+
+
+def _ready(prepared: PreparedStatement, statement: ast.Statement) -> _Ready:
+    width = len(prepared.columns) - (isinstance(statement, ast.Query) and statement.with_keys)
+    names, types = tuple([column.name for column in prepared.columns[:width]]), prepared.column_types[:width]
+    has_locks = bool(prepared.uses) or not prepared.is_read_only
+    return _Ready(prepared, names, types, isinstance(statement, ast.Query), has_locks)
 
 
 class _Found[T](Frozen):
@@ -149,7 +168,7 @@ class Known:
 
     def __init__(self) -> None:
         self.expressions: dict[Sql, _Found[Simple | None]] = {}
-        self.plans: dict[Sql, _Found[PreparedStatement]] = {}
+        self.plans: dict[Sql, _Found[_Ready]] = {}
         self.steps: list[Callable[..., Any]] = []
         self.declared: list[DataType] = []
 
@@ -168,14 +187,13 @@ class Frame:
     """
 
     __slots__ = (
-        "_changes", "_is_volatile", "_known", "_running", "activation", "at", "context", "instance",
+        "_changes", "_known", "_running", "activation", "at", "context", "instance",
         "may_write", "tables", "types", "values",
     )  # fmt: skip
 
-    def __init__(self, caller: ExecutionContext, running: Running, instance: Instance, *, is_volatile: bool) -> None:
+    def __init__(self, caller: ExecutionContext, running: Running, instance: Instance) -> None:
         activation = self.activation = running.activation
-        self._is_volatile = is_volatile
-        self.may_write: bool = is_volatile and (not activation.frames or activation.frames[-1].may_write)
+        self.may_write: bool = instance.is_volatile and (not activation.frames or activation.frames[-1].may_write)
         transaction = activation.transaction if self.may_write else caller.before or caller.transaction
         self.context = replace(
             caller,
@@ -337,39 +355,37 @@ class Frame:
         transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
-            called = None
-            if isinstance(call := sql.parsed.control, ast.Execute):
-                sql, values, called = self._called(call, values)
             parsed = sql.parsed
             is_data = isinstance(parsed.ast, _ON_DATA)
-            if not is_data:
-                self.context.must_stay_undoable()
-            if parsed.control is not None:
-                result = Result(*settings.run_control(parsed.control, self.context, sql.command))
-                if into is not None:
-                    into(result.rows, result.names, result.types)
-                return result
-            if not is_data:
-                settings.prepare_for(parsed, self.context)
-            is_lasting = is_data and types is self.types
-            if called is not None:
-                prepared = called()
+            if is_data and types is self.types and parsed.control is None:
+                ready = self._known_plan(sql, most)
             else:
-                prepared = self._known_plan(sql, most) if is_lasting else self._allowed_plan(sql, types, tables, most)
-            self._check_may_run(sql, prepared)
+                called = None
+                if isinstance(parsed.control, ast.Execute):
+                    sql, values, called = self._called(parsed.control, values)
+                    parsed, is_data = sql.parsed, isinstance(sql.parsed.ast, _ON_DATA)
+                if not is_data:
+                    self.context.must_stay_undoable()
+                if parsed.control is not None:
+                    result = Result(*settings.run_control(parsed.control, self.context, sql.command))
+                    if into is not None:
+                        into(result.rows, result.names, result.types)
+                    return result
+                if not is_data:
+                    settings.prepare_for(parsed, self.context)
+                ready = _ready(called() if called else self._allowed_plan(sql, types, tables, most), parsed.ast)
+            prepared = ready.prepared
+            if parsed.locks_rows or not parsed.is_read_only:
+                self._check_may_run(sql, prepared)
             if self.context.attempt == "query" and not prepared.may_only_read:
                 self.context.must_stay_undoable()
             context, rest = self._new_context(values), None
-            names, column_types = [column.name for column in prepared.columns], prepared.column_types
-            is_query = isinstance(parsed.ast, ast.Query)
-            if most == OPENS and into and is_query and (prepared.is_read_only or prepared.runs_in_portions):
+            if most == OPENS and into and ready.is_query and (prepared.is_read_only or prepared.runs_in_portions):
                 rows, completion = list[Row](), Completion("SELECT", 0)
-                rest = self._opened(sql, prepared, context, partial(_give, prepared, names, into))
+                rest = self._opened(sql, prepared, context, partial(_give, ready, into))
             else:
-                most = most if most != OPENS and is_query else None
-                run = partial(_run, prepared, context, names, most, into)
-                has_locks = prepared.uses or not prepared.is_read_only
-                rows, completion = self._with_locks(run, prepared) if has_locks else run()
+                run = partial(_run, ready, context, most if most != OPENS and ready.is_query else None, into)
+                rows, completion = self._with_locks(run, prepared) if ready.has_locks else run()
             for notice in completion.notices:
                 self.activation.notify(notice)
             if not is_data:
@@ -378,9 +394,7 @@ class Frame:
             elif HAS_SET in context.kept:
                 refresh(self.context)
                 self.context.forget_results()
-            if isinstance(parsed.ast, ast.Query) and parsed.ast.with_keys:
-                return Result(names[:-1], column_types[:-1], rows, completion, prepared.columns, rest)
-            return Result(names, column_types, rows, completion, prepared.columns, rest)
+            return Result(ready.names, ready.types, rows, completion, prepared.columns, rest)
         except IndexTooBigError as error:  # The session would complete the index outside of the transaction.
             raise ProgramLimitExceededError(error.message, hint="Create the index outside of a routine.") from None
         except SqlError as error:
@@ -448,7 +462,7 @@ class Frame:
         notes = transaction.notes
         if not prepared.is_read_only:
             self.activation.effects += 1
-            self.activation.changes += 1
+            self.activation.changes += changes_catalog(transaction)
             notes.begin_step(len(transaction.writes.values))
         if notes.scopes is None:
             return run()
@@ -474,7 +488,7 @@ class Frame:
 
     def _check_may_run(self, sql: Sql, prepared: PreparedStatement) -> None:
         if sql.parsed.locks_rows and isinstance(sql.parsed.ast, ast.Query):
-            if not self._is_volatile:
+            if not self.instance.is_volatile:
                 raise FeatureNotSupportedError("SELECT FOR UPDATE is not allowed in a non-volatile function")
             self.activation.transaction.check_may_change_rows("SELECT FOR UPDATE")
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
@@ -488,11 +502,12 @@ class Frame:
             if table.id in prepared.table_ids:
                 raise in_use(table)
 
-    def _known_plan(self, sql: Sql, most: int | None) -> PreparedStatement:
-        found, transaction = self.follow().plans.get(sql), self.context.transaction
-        if found is None or found.pick(self.types) != found.types or not found.made.assumptions.still_hold(transaction):
-            prepared = self._allowed_plan(sql, self.types, self.tables, most)
-            found = self._follow_now().plans[sql] = _found(prepared, sql, self.types)
+    def _known_plan(self, sql: Sql, most: int | None) -> _Ready:
+        found = self.follow().plans.get(sql)
+        is_known = found is not None and found.pick(self.types) == found.types
+        if found is None or not (is_known and found.made.prepared.assumptions.still_hold(self.context.transaction)):
+            ready = _ready(self._allowed_plan(sql, self.types, self.tables, most), sql.parsed.ast)
+            found = self._follow_now().plans[sql] = _found(ready, sql, self.types)
         return found.made
 
     def _allowed_plan(

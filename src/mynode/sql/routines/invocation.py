@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import ExitStack, contextmanager
+from contextlib import contextmanager, nullcontext
 from functools import lru_cache
 from itertools import chain
 from typing import Final
@@ -46,6 +46,7 @@ _SHALLOW: Final = 12
 """Python's usual recursion limit is enough for this many nested calls."""
 _DEEP_LIMIT: Final = 8_000
 """Python's recursion limit while calls are nested deeper. So many frames still fit on the stack of a thread."""
+_AS_IT_IS: Final = nullcontext()
 
 
 class Instance:
@@ -57,13 +58,14 @@ class Instance:
         result: the type of its value, or of each of its rows. With several outputs, it is a row of them.
     """
 
-    __slots__ = ("_body", "_frame_class", "_is_single", "inputs", "parameters", "result", "routine")
+    __slots__ = ("_body", "_frame_class", "_is_single", "inputs", "is_volatile", "parameters", "result", "routine")
 
     def __init__(self, routine: Routine, parameters: Sequence[DataType], result: DataType) -> None:
         self.routine = routine
         self.parameters = parameters
         self.inputs = [type_ for type_, each in zip(parameters, routine.parameters, strict=False) if each.is_input]
         self.result = result
+        self.is_volatile = routine.volatility == "v"
         self._is_single = not (routine.returns_set or result.fields or result.type in (VOID, RECORD))
         self._frame_class = BodyFrame if routine.language == "plpgsql" else Frame
         self._body: Layout | Sequence[Sql] | None = None
@@ -94,14 +96,13 @@ class Instance:
 
         A routine that returns a set adds a row to `results` for each of its values.
         """
-        pause_if_due()
         if IS_PENDING in context.kept:
             apply_pending(context)
-        routine, running = self.routine, running_in(context)
+        routine, running = self.routine, context.routines or running_in(context)
         activation = running.activation
         if (routine.id, identity().role) not in activation.allowed:
             check_allowed(routine, context, activation)
-        frame = self._frame_class(context, running, self, is_volatile=routine.volatility == "v")
+        frame = self._frame_class(context, running, self)
         depth, effects = len(activation.frames), activation.effects
         if depth >= MAX_CALL_DEPTH:
             raise too_deep()
@@ -112,13 +113,11 @@ class Instance:
                 return self._run(frame, arguments, tables, results)
             if depth == _SHALLOW or settings.need_session(routine.settings):
                 context.must_stay_undoable()
-            with ExitStack() as stack:
-                if depth == _SHALLOW:
-                    stack.enter_context(_DEEP_CALLS.allowed())
-                if routine.is_definer:
-                    stack.enter_context(as_definer(_owner_of(routine, context)))
-                if routine.settings:
-                    stack.enter_context(settings.applied(routine.settings, context))
+            with (
+                _DEEP_CALLS.allowed() if depth == _SHALLOW else _AS_IT_IS,
+                as_definer(_owner_of(routine, context)) if routine.is_definer else _AS_IT_IS,
+                settings.applied(routine.settings, context) if routine.settings else _AS_IT_IS,
+            ):
                 return self._run(frame, arguments, tables, results)
         except Suspension as suspension:
             if routine.is_definer or routine.settings or routine.language == "sql":
@@ -132,7 +131,7 @@ class Instance:
             raise
         finally:
             activation.frames.pop()
-            if activation.effects != effects:
+            if activation.effects != effects and context.kept:
                 context.drop_memoized()
 
     def title(self, context: ExecutionContext) -> str:
@@ -159,6 +158,7 @@ class Instance:
             assert isinstance(frame, BodyFrame)
             return runtime.run(frame, body, arguments, tables, results)
         assert not isinstance(arguments, Rest)
+        pause_if_due()
         frame.enter()
         inputs = self.inputs
         frame.types = [each.seen for each in inputs]
@@ -170,7 +170,8 @@ class Instance:
             frame.at = 0, " statement 1"
             if frame.is_simple(body[0]):
                 found = frame.evaluate(body[0])
-                self.is_whole(found[1:])
+                if found[1] is not self.result.type:
+                    self.is_whole(found[1:])
                 return self.result.convert(*found, frame.context)
         for number, sql in enumerate(body, 1):
             frame.at = 0, f" statement {number}"
@@ -182,6 +183,8 @@ class Instance:
             raise self._mismatch(_NO_ROWS)
         if results is None:
             result = frame.execute(body[-1], most=1)
+            if self._is_single and len(result.types) == 1 and result.types[0] is self.result.exact:
+                return result.rows[0][0] if result.rows else None
             convert = self._converter(result.names, result.types, frame.context)
             return convert(result.rows[0]) if result.rows else None
 
@@ -214,7 +217,7 @@ class Instance:
                 if isinstance(variable.type, WrittenType):
                     written_type(variable.type, context.unrecorded_catalog())
             return
-        frame = Frame(context, running_in(context), self, is_volatile=True)
+        frame = Frame(context, running_in(context), self)
         types: Sequence[SqlType] = ()
         for sql in body:
             if not isinstance(sql.parsed.ast, ast.DataStatement):

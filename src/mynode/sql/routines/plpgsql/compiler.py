@@ -304,7 +304,7 @@ class _Writer:
                 self._statements(rest, rounds)
             rounds.add("else:")
             rounds.depth += 1
-        header = "while True:" if isinstance(node, nodes.Loop) else "while items.advance(x):"
+        header = "while True:" if isinstance(node, nodes.Loop) else "for _ in items:"
         with rounds.under(f"for p[{node.slot}] in items:" if isinstance(node, nodes.ForNumbers) else header):
             rounds.add(f"if not (n := n - 1): n = {_ROUNDS_PER_PAUSE}; pause_if_due()")
             if isinstance(node, nodes.Loop) and node.condition is not None:

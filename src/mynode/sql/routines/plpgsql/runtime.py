@@ -2,10 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from copy import copy
-from itertools import count
+from functools import partial
+from itertools import chain, count
 from math import inf
+from operator import setitem
 from typing import Any, Final
 
 from msgspec import Struct
@@ -52,7 +54,7 @@ from mynode.values.types import BIGINT, BPCHAR, INET, OID, RECORD, REFCURSOR, TE
 type Part = Callable[[BodyFrame, list[Any]], int | None]
 """A function of `compiler`. It returns the number of the jump that leaves it, if there is one."""
 type _Rounds = Callable[[BodyFrame, list[Any], Any], int | None]
-"""The `Part` that runs a FOR loop. It also takes the items: an iterator of numbers, or `_Items`."""
+"""The `Part` that runs a FOR loop. It also takes an iterator of the numbers, or one that assigns each item."""
 
 RETURNS_VALUE: Final = 1
 RETURNS: Final = 2
@@ -243,29 +245,42 @@ class _Items(Struct):
 
     Attributes:
         assign: gives an item to the loop's variables.
+        setter: returns a faster form of `assign` for a frame, if there is one that cannot fail.
         at: the loop's place, for errors.
         more: may add items when they are used up, and returns whether it has.
     """
 
     items: Sequence[Any]
     assign: Callable[[BodyFrame, Any], None]
+    setter: Callable[[BodyFrame], Callable[[Any], None] | None]
     at: tuple[int, str]
     more: Callable[[], bool] = bool
     done: int = 0
 
-    def advance(self, frame: BodyFrame) -> bool:
-        """Assign the next item, if there is one."""
+    def rounds(self, frame: BodyFrame) -> Iterator[None]:
+        """Assigns the next item before each round."""
+        assign = self.setter(frame) or partial(self._assign, frame)
+        while True:
+            if self.done >= len(self.items):
+                frame.at = self.at
+                has_more = self.more()
+                frame.follow()
+                if not has_more:
+                    return
+            for item in self.items[self.done : self.done + _LATER_ROWS]:
+                self.done += 1
+                assign(item)
+                yield
+
+    def _assign(self, frame: BodyFrame, item: object) -> None:
         frame.at = self.at
-        if has_item := self.done < len(self.items) or self.more():
-            self.assign(frame, self.items[self.done])
-            self.done += 1
+        self.assign(frame, item)
         frame.follow()
-        return has_item
 
 
 def _repeat(frame: BodyFrame, rounds: _Rounds, items: object, *, found: bool) -> int | None:
     try:
-        jump = rounds(frame, frame.values, items)
+        jump = rounds(frame, frame.values, items.rounds(frame) if isinstance(items, _Items) else items)
     except Suspension as suspension:
         suspension.loops.append(items)
         raise
@@ -303,6 +318,9 @@ def for_rows(frame: BodyFrame, node: nodes.ForRows, rounds: _Rounds) -> int | No
             cursor.fetch(ast.FetchFrom.HERE, 1)
         frame.assign_row(node.targets, row and row[:width], names, types)
 
+    def setter(frame: BodyFrame) -> Callable[[Row], None] | None:
+        return None if name is not None or cursor.cursor.has_keys else frame.row_setter(node.targets, names, types)
+
     def more() -> bool:
         return cursor.compute(1 if is_exact else _LATER_ROWS if rows else _FIRST_ROWS)
 
@@ -312,7 +330,7 @@ def for_rows(frame: BodyFrame, node: nodes.ForRows, rounds: _Rounds) -> int | No
     try:
         if not (found := bool(rows) or more()):
             assign(frame, None)
-        return _repeat(frame, rounds, _Items(rows, assign, frame.at, more), found=found)
+        return _repeat(frame, rounds, _Items(rows, assign, setter, frame.at, more), found=found)
     except Suspension:
         cursor.compute(inf)
         goes_on = True  # Any later segment can run again, so the rows last until nothing refers to them.
@@ -336,7 +354,7 @@ def for_each(frame: BodyFrame, node: nodes.ForEach, rounds: _Rounds) -> int | No
         raise ArraySubscriptError(f"slice dimension ({node.slice}) is out of the valid range 0..{depth}")
     parts: list[Any] = [array] if array else []
     for _ in range(depth - node.slice):
-        parts = [inner for part in with_pauses(parts) for inner in part]
+        parts = list(chain.from_iterable(with_pauses(parts)))
     if node.slice and array and type(array) is not tuple:
         parts = [with_bounds(part, lower_bounds(array)[-node.slice :]) for part in with_pauses(parts)]
     part_type = type_ if node.slice else type_.element.base
@@ -351,7 +369,11 @@ def for_each(frame: BodyFrame, node: nodes.ForEach, rounds: _Rounds) -> int | No
         else:
             raise DatatypeMismatchError("cannot assign non-composite value to a row variable")
 
-    return _repeat(frame, rounds, _Items(parts, assign, frame.at), found=bool(parts))
+    def setter(frame: BodyFrame) -> Callable[[Value], None] | None:
+        is_plain = len(node.targets) == 1 and frame.takes_as_is(node.targets[0], part_type)
+        return partial(setitem, frame.values, node.targets[0].slot) if is_plain else None
+
+    return _repeat(frame, rounds, _Items(parts, assign, setter, frame.at), found=bool(parts))
 
 
 # --- SQL --------------------------------------------------------------------------------------------------------------
@@ -381,16 +403,16 @@ def _return_query(frame: BodyFrame, node: nodes.ReturnQuery) -> None:
     frame.set_found(frame.row_count > 0)
 
 
-def _execute(frame: BodyFrame, query: nodes.Query, *, most: int | None = None, into: Sink | None = None) -> Result:
+def _execute(frame: BodyFrame, query: nodes.Query, most: int | None, into: Sink | None = None) -> Result:
     try:
-        return _executed(frame, query, most, into)
+        if isinstance(query, Sql):
+            return frame.execute(query, most=most, into=into)
+        return _execute_text(frame, query, most, into)
     except Suspension:
         raise cannot_end("EXECUTE or a nested DO") from None
 
 
-def _executed(frame: BodyFrame, query: nodes.Query, most: int | None, into: Sink | None) -> Result:
-    if isinstance(query, Sql):
-        return frame.execute(query, most=most, into=into)
+def _execute_text(frame: BodyFrame, query: nodes.Dynamic, most: int | None, into: Sink | None) -> Result:
     frame.at = frame.at[0], "EXECUTE"
     text = _text(frame, query.text)
     if text is None:
@@ -405,7 +427,7 @@ def _executed(frame: BodyFrame, query: nodes.Query, most: int | None, into: Sink
 
 
 def _query(frame: BodyFrame, query: nodes.Query, into: Sink, most: int | None = None) -> Result:
-    result = _execute(frame, query, most=most, into=into)
+    result = _execute(frame, query, most, into)
     if not result.names and not result.completion.tag.startswith("SELECT"):
         raise RoutineError("42P11", f"cannot open {result.completion.tag.partition(' ')[0]} query as cursor")
     return result
@@ -427,7 +449,7 @@ def _run(frame: BodyFrame, node: nodes.Run) -> None:
     most = (2 if node.is_strict else 1) if node.targets else None
     if most == 1 and is_static and extra_checks.is_on("too_many_rows", frame.context):
         most = 2
-    result = _execute(frame, node.query, most=most)
+    result = _execute(frame, node.query, most)
     frame.row_count = min(len(result.rows), 1) if is_query else max(result.completion.rows_affected, 0)
     if is_static and result.completion.tag.startswith(_SETS_FOUND):
         frame.set_found(frame.row_count > 0)

@@ -133,7 +133,7 @@ class BodyFrame(Frame):
         self.handled: MyNodeError | None = None
         self._copies: dict[int, int] | None = None
         """How often a change has copied each array."""
-        self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType, tuple[str, ...]] | None = None
+        self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType] | None = None
         """The names and types of the last whole row that was assigned, and its type. A loop repeats them."""
         if isinstance(arguments, Rest):
             self.values, self.types = list(arguments.values), list(arguments.types)
@@ -339,19 +339,56 @@ class BodyFrame(Frame):
         self, targets: Sequence[nodes.Target], row: Row | None, names: Sequence[str], types: Sequence[SqlType]
     ) -> None:
         """Assign a row to one variable that holds rows, or its columns to several. No row means NULLs."""
-        is_whole = len(targets) == 1 and self.holds_rows(targets[0])
-        width = len(self.declared[targets[0].slot].fields or types) if is_whole else len(targets)
+        is_whole, first = len(targets) == 1 and self.holds_rows(targets[0]), self.declared[targets[0].slot]
+        width = len(first.fields or types) if is_whole else len(targets)
         if row is not None and len(row) != width:
             error = DatatypeMismatchError("number of source and target fields in assignment does not match")
             extra_checks.report("strict_multi_assignment", error, self.context)
         row = (None,) * len(types) if row is None else row
-        if is_whole:
-            if (last := self._last_row) is None or last[0] is not names or last[1] is not types:
-                last = self._last_row = names, types, record_type(names, types), tuple(names)
-            self.assign(targets[0], Record(last[3], row), last[2])
-            return
-        for ordinal, target in enumerate(targets):
-            self.assign(target, *((row[ordinal], types[ordinal]) if ordinal < len(row) else (None, TEXT)))
+        if not is_whole:
+            for ordinal, target in enumerate(targets):
+                self.assign(target, *((row[ordinal], types[ordinal]) if ordinal < len(row) else (None, TEXT)))
+        elif first.fields and first.domain is None:
+            self.values[targets[0].slot] = first.row(row, types, self.context)
+        else:
+            self.assign(targets[0], Record(tuple(names), row), self._type_of_rows(names, types))
+
+    def _type_of_rows(self, names: Sequence[str], types: Sequence[SqlType]) -> SqlType:
+        if (last := self._last_row) is None or last[0] is not names or last[1] is not types:
+            last = self._last_row = names, types, record_type(names, types)
+        return last[2]
+
+    def row_setter(
+        self, targets: Sequence[nodes.Target], names: Sequence[str], types: Sequence[SqlType]
+    ) -> Callable[[Row], None] | None:
+        """`assign_row` for many rows, if the types show that it neither converts nor refuses any."""
+        values, slots, first = self.values, [target.slot for target in targets], self.declared[targets[0].slot]
+        if len(targets) > 1 or not self.holds_rows(targets[0]):
+            if len(targets) != len(types) or not all(map(self.takes_as_is, targets, types)):
+                return None
+
+            def set_each(row: Row) -> None:
+                for slot, value in zip(slots, row, strict=True):
+                    values[slot] = value
+
+            return set_each
+        if first.type is RECORD:
+            slot, fields, type_ = slots[0], tuple(names), self._type_of_rows(names, types)
+        elif first.domain is None and [each.exact for each in first.fields] == list(types):
+            slot, fields, type_ = slots[0], first.names, first.seen
+        else:
+            return None
+
+        def set_whole(row: Row) -> None:
+            values[slot], self.types[slot] = Record(fields, row), type_
+
+        return set_whole if fields else None
+
+    def takes_as_is(self, target: nodes.Target, type_: SqlType) -> bool:
+        """Whether the target is a variable that takes all values of this type unchanged, also NULL."""
+        return (
+            not target.steps and type_ is self.declared[target.slot].exact and not self.variables[target.slot].not_null
+        )
 
     def holds_rows(self, target: nodes.Target) -> bool:
         """Whether the target is a whole variable of a row type or of the type `record`."""
