@@ -20,6 +20,50 @@ def arithmetic(db: System) -> None:
         db.ask("SELECT checksum(%s)", db.size(100_000))
 
 
+def floats(db: System) -> None:
+    """Numeric integration."""
+    db.execute("""CREATE OR REPLACE FUNCTION quarter_circle(steps int) RETURNS float8 LANGUAGE plpgsql AS $$
+        DECLARE area float8 := 0; x float8;
+        BEGIN
+            FOR i IN 1..steps LOOP x := (i - 0.5::float8) / steps; area := area + sqrt(1 - x * x) / steps; END LOOP;
+            RETURN area;
+        END $$""")
+    with db.timed():
+        db.ask("SELECT quarter_circle(%s)", db.size(100_000))
+
+
+def arrays(db: System) -> None:
+    """Loops that fill an array, change it, and read it."""
+    db.execute("""CREATE OR REPLACE FUNCTION sum_of_sums(last int) RETURNS bigint LANGUAGE plpgsql AS $$
+        DECLARE sums bigint[] := '{}'; one bigint; total bigint := 0;
+        BEGIN
+            FOR i IN 1..last LOOP sums := sums || (i % 10)::bigint; END LOOP;
+            FOR i IN 2..cardinality(sums) LOOP sums[i] := sums[i] + sums[i - 1]; END LOOP;
+            FOREACH one IN ARRAY sums LOOP total := total + one; END LOOP;
+            RETURN total;
+        END $$""")
+    with db.timed():
+        db.ask("SELECT sum_of_sums(%s)", db.size(20_000))
+
+
+def writes_in_a_loop(db: System) -> None:
+    """Each round looks for a row, and then locks and updates it, or inserts it."""
+    db.execute("CREATE TABLE tally (id int PRIMARY KEY, hits int)")
+    with db.timed():
+        db.execute(f"""DO $$ DECLARE seen int; BEGIN
+            FOR i IN 1..{db.size(3_000)} LOOP
+                IF EXISTS (SELECT FROM tally WHERE id = i / 3) THEN
+                    SELECT hits INTO seen FROM tally WHERE id = i / 3 FOR UPDATE;
+                    UPDATE tally SET hits = seen + 1 WHERE id = i / 3;
+                ELSE
+                    INSERT INTO tally VALUES (i / 3, 1);
+                END IF;
+            END LOOP;
+        END $$""")
+    db.ask("SELECT count(*), sum(hits) FROM tally")
+    db.execute("DROP TABLE tally")
+
+
 def call_for_each_row(db: System) -> None:
     db.need(shop)
     db.execute("""CREATE OR REPLACE FUNCTION band(total numeric, status text) RETURNS text LANGUAGE plpgsql AS $$

@@ -214,8 +214,7 @@ class ExecutionContext(Struct):
         """Like `drop_memoized`, also for the statements that have called this one."""
         self.drop_memoized()
         if self.routines is not None:
-            self.routines.activation.effects += 1
-            self.routines.activation.changes += 1
+            self.routines.activation.note_change()
 
     def catalog(self) -> Catalog:
         """The catalog as the transaction sees it. All of it enters the read set."""

@@ -309,7 +309,7 @@ class PythonSource:
         if (inline := function.inline) is not None:
             if inline in FOR_POSITIVE_DIVISOR and arguments[1].isdigit() and arguments[1] != "0":
                 inline = FOR_POSITIVE_DIVISOR[inline]
-            names = {name: self.temporary() for name in ("t", "u") if f"{{{name}}}" in inline}
+            names = {name: self.temporary() for name in "tuw" if f"{{{name}}}" in inline}
             if "{f}" in inline:
                 names["f"] = self.global_name(function.implementation)
             return self._paused(call, inline.format(*arguments, **names))

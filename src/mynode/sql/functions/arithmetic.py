@@ -163,6 +163,14 @@ def _of_reals(operate: Callable[..., float]) -> Implementation:
     return lambda *operands: to_real(operate(*map(exact, operands)))
 
 
+def _float_source(symbol: str) -> str:
+    """Source with a fast path for results that are neither zero nor near the limits, and so need no check."""
+    right = "(({w} := {1}) or 1e999)" if symbol == "/" else "({w} := {1})"  # Python refuses to divide by zero.
+    return (
+        f"({{u}} if ({{u}} := ({{t}} := {{0}}) {symbol} {right}) and -1e308 < {{u}} < 1e308 else {{f}}({{t}}, {{w}}))"
+    )
+
+
 def _of_floats() -> Iterator[Function]:
     pairs: tuple[tuple[str, Callable[[float, float], float]], ...] = (
         ("+", _checked(operator.add)),
@@ -171,7 +179,7 @@ def _of_floats() -> Iterator[Function]:
         ("/", divide_floats),
     )
     for symbol, operate in pairs:
-        yield _of(symbol, (FLOAT, FLOAT), FLOAT, operate, None)
+        yield _of(symbol, (FLOAT, FLOAT), FLOAT, operate, _float_source(symbol))
         yield _of(symbol, (REAL, REAL), REAL, _of_reals(operate), None)
     yield _of("^", (FLOAT, FLOAT), FLOAT, power, None)
     yield _of("|/", (FLOAT,), FLOAT, square_root, None)

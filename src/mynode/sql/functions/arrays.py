@@ -263,7 +263,7 @@ def upper(array: Array, dimension: int) -> int | None:
 
 
 def _cardinality(array: Array) -> int:
-    return prod(dimensions(array)) if array else 0
+    return prod(dimensions(array)) if array and isinstance(array[0], tuple) else len(array)
 
 
 READ_IN_PLACE: Final[tuple[Implementation, ...]] = (_element, length, lower, upper, _cardinality)

@@ -43,7 +43,7 @@ class Function:
     Attributes:
         name: the optimizer knows built-in functions by it. So that of a routine is its id; users see `label`.
         inline: Python source that does the same as `implementation`, for speed: `({0} + {1})`. {0}, {1}, … are the
-            arguments, {t} and {u} are unused local names, and {f} is the implementation.
+            arguments, {t}, {u} and {w} are unused local names, and {f} is the implementation.
         strict: if an argument is NULL, the result is NULL, and the implementation is not called.
         nullable: the result can be NULL even if no argument is.
         takes_context: the first argument of the implementation is the execution context. So the result is not constant.

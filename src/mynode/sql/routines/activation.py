@@ -57,14 +57,15 @@ class Activation:
         allowed: the routines whose privileges were checked, each with the role.
         effects: counts notices, calls of VOLATILE routines, their writes, and changes of settings.
         changes: counts the effects after which a name in a routine may have another meaning.
+        recorded: the plans whose `PreparedStatement.records` the transaction has read since the last of these.
         kept: like `ExecutionContext.kept`, for what all its statements share.
         memory: counts the rows that routines hold, and has their temporary file.
         resumed: the procedure that the next CALL continues; see `segments`.
     """
 
     __slots__ = (
-        "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changes", "changing",
-        "cursors", "effects", "frames", "kept", "memory", "resumed", "transaction", "trigger_depth",
+        "_left_out", "_notice_chars", "_notices", "allowed", "altering", "changes", "changing", "cursors",
+        "effects", "frames", "kept", "memory", "recorded", "resumed", "transaction", "trigger_depth",
     )  # fmt: skip
 
     def __init__(self, transaction: Transaction) -> None:
@@ -74,6 +75,7 @@ class Activation:
         self.changing: list[Table] = []
         self.altering: list[Table] = []
         self.allowed: set[tuple[int, str]] = set()
+        self.recorded: set[object] = set()
         self.kept: dict[object, object] = {}
         self.memory = Memory()
         self.effects = self.changes = self.trigger_depth = 0
@@ -89,6 +91,12 @@ class Activation:
             self._notices.append(notice)
         else:
             self._left_out += 1
+
+    def note_change(self) -> None:
+        """The catalog, the role or the settings may have changed."""
+        self.effects += 1
+        self.changes += 1
+        self.recorded.clear()
 
     def notices(self) -> tuple[Notice, ...]:
         """All notices so far."""

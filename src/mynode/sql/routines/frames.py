@@ -37,7 +37,7 @@ from mynode.relation.roles import viewer
 from mynode.sql.binding.session_context import session_context
 from mynode.sql.binding.usable_path import use_usable_path
 from mynode.sql.engine import PreparedStatement, nested
-from mynode.sql.execution.context import ExecutionContext, Memory
+from mynode.sql.execution.context import Execute, ExecutionContext, Memory
 from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.functions.system import HAS_SET, refresh, settings_of
 from mynode.sql.plan.result import ColumnInfo, Completion
@@ -96,10 +96,12 @@ class Result(Frozen):
     rest: OpenQuery | None = None
 
 
-def _run(ready: _Ready, context: ExecutionContext, most: int | None, into: Sink | None) -> tuple[list[Row], Completion]:
+def _run(
+    ready: _Ready, start: Execute, context: ExecutionContext, most: int | None, into: Sink | None
+) -> tuple[list[Row], Completion]:
     """Run a statement to its end, or until it has returned `most` rows. For the rows, see `Result`."""
-    prepared = ready.prepared
-    execution, rows = prepared.run(context), list[Row]()
+    execution, prepared = start(context), ready.prepared
+    rows: list[Row] = []
     try:
         while most is None or len(rows) < most:
             batch = next(execution)
@@ -120,7 +122,7 @@ def _give(ready: _Ready, into: Sink, batch: list[Row]) -> None:
     into(batch if as_values is None else list(map(as_values, batch)), ready.names, ready.types)
 
 
-class _Ready(Frozen):
+class _Ready(Frozen, eq=False):
     """A plan, with what each of its runs would otherwise derive again.
 
     Attributes:
@@ -357,7 +359,7 @@ class Frame:
         try:
             parsed = sql.parsed
             is_data = isinstance(parsed.ast, _ON_DATA)
-            if is_data and types is self.types and parsed.control is None:
+            if is_lasting := is_data and types is self.types and parsed.control is None:
                 ready = self._known_plan(sql, most)
             else:
                 called = None
@@ -384,7 +386,8 @@ class Frame:
                 rows, completion = list[Row](), Completion("SELECT", 0)
                 rest = self._opened(sql, prepared, context, partial(_give, ready, into))
             else:
-                run = partial(_run, ready, context, most if most != OPENS and ready.is_query else None, into)
+                start = self._start(ready) if is_lasting else prepared.run
+                run = partial(_run, ready, start, context, most if most != OPENS and ready.is_query else None, into)
                 rows, completion = self._with_locks(run, prepared) if ready.has_locks else run()
             for notice in completion.notices:
                 self.activation.notify(notice)
@@ -402,6 +405,15 @@ class Frame:
             raise
         finally:
             transaction.postponed = postponed
+
+    def _start(self, ready: _Ready) -> Execute:
+        """What starts a plan that will run again. Only its first run reads the definitions of its tables."""
+        if self.context.transaction is not self.activation.transaction:
+            return ready.prepared.run
+        if ready in self.activation.recorded:
+            return ready.prepared.run_again
+        self.activation.recorded.add(ready)
+        return ready.prepared.run
 
     def _new_context(self, values: Row) -> ExecutionContext:
         memory = Memory(self.activation.memory.held_bytes)
@@ -462,7 +474,8 @@ class Frame:
         notes = transaction.notes
         if not prepared.is_read_only:
             self.activation.effects += 1
-            self.activation.changes += changes_catalog(transaction)
+            if changes_catalog(transaction):
+                self.activation.note_change()
             notes.begin_step(len(transaction.writes.values))
         if notes.scopes is None:
             return run()

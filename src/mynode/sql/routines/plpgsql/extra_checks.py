@@ -8,15 +8,14 @@ from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.context import ExecutionContext
 from mynode.sql.plan.result import Notice
 from mynode.sql.routines.activation import running_in
-from mynode.sql.routines.settings import value_of
 
 _ERRORS: Final = "plpgsql.extra_errors"
 _WARNINGS: Final = "plpgsql.extra_warnings"
 
 
 def _names(setting: str, check: str, context: ExecutionContext) -> bool:
-    value = value_of(setting, context)
-    return value is not None and (value == "all" or check in value)
+    value = "none" if context.settings is None else context.settings.get(setting)
+    return value == "all" or check in value
 
 
 def is_on(check: str, context: ExecutionContext) -> bool:
