@@ -129,30 +129,37 @@ def lower_bounds(array: Array) -> tuple[int, ...]:
 class Expanded(list[Any]):
     """An array of one dimension that its only owner changes in place. Only functions that say so accept it."""
 
-    __slots__ = ("_length",)
+    __slots__ = ("_length", "first")
 
     def __init__(self, array: Array) -> None:
         super().__init__(array)
+        self.first: int = first_number(array)
         self._length = _length(array)
 
     def put(self, subscript: int, value: Value) -> bool:
         """Replace an element, or add one at the end. Returns False instead if it cannot, or would be too large."""
-        count, length = len(self), self._length + (1 if type(value) is int else _length(value))
-        if 0 < subscript <= count:
-            length -= 1 if type(old := self[subscript - 1]) is int else _length(old)
+        ordinal, length = subscript - self.first, self._length + (1 if type(value) is int else _length(value))
+        if 0 <= ordinal < len(self):
+            length -= 1 if type(old := self[ordinal]) is int else _length(old)
             if length > MAX_ROW_BYTES:
                 return False
-            self[subscript - 1] = value
-        elif subscript == count + 1 <= MAX_ELEMENTS and length <= MAX_ROW_BYTES:
+            self[ordinal] = value
+        elif ordinal == len(self) < MAX_ELEMENTS and length <= MAX_ROW_BYTES and subscript < MAX_INTEGER:
             self.append(value)
         else:
             return False
         self._length = length
         return True
 
+    def as_array(self) -> Array:
+        """Its present value."""
+        return tuple(self) if self.first == 1 else with_bounds(tuple(self), (self.first,))
 
-def first_number(array: Array) -> int:
+
+def first_number(array: Array | Expanded) -> int:
     """The first subscript of the first dimension."""
+    if type(array) is Expanded:
+        return array.first
     return array.lower[0] if type(array) is Bounded else 0 if type(array) is Vector else 1
 
 

@@ -93,6 +93,12 @@ def test_an_array_that_changes_in_place_is_still_a_value(session):
     assert result(session, "a int[]; b int[];", statements) == "899 40 20 120 {60,NULL,0}"
 
 
+def test_an_array_that_changes_in_place_keeps_its_bounds(session):
+    statements = """FOR i IN 0..39 LOOP a[i] := coalesce(a[i - 1], 0) + 1; END LOOP;
+        a := a || 7; s := concat_ws(' ', a[0], a[40], array_lower(a, 1), array_upper(a, 1)); s := s || array_dims(a);"""
+    assert result(session, "a int[];", statements) == "1 7 0 40[0:40]"
+
+
 def test_a_loop_does_not_copy_the_array_that_it_fills(session, monkeypatch):
     copies = []
     monkeypatch.setattr(variables.BodyFrame, "_whole", lambda self, slot: copies.append(0) or tuple(self.values[slot]))

@@ -178,7 +178,7 @@ class _StepSource:
             if isinstance(each, Call) and _reads_in_place(each) and isinstance(each.arguments[0], ParameterValue):
                 uses[each.arguments[0].number - 1] -= 1
         slots = [slot for slot in +uses if slot in self._changed and self._frame.types[slot].element is not None]
-        return [f"if type(p[{slot}]) is {self._name(Expanded)}: p[{slot}] = tuple(p[{slot}])" for slot in slots]
+        return [f"if type(p[{slot}]) is {self._name(Expanded)}: p[{slot}] = p[{slot}].as_array()" for slot in slots]
 
     def _text(self, value: Expression) -> str:
         self._parts += walk(value)

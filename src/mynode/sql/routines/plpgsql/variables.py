@@ -253,18 +253,18 @@ class BodyFrame(Frame):
     def append(self, slot: int, value: Value) -> None:
         """`variable := variable || value`."""
         array = self.values[slot]
-        if not (type(array) is Expanded and array.put(len(array) + 1, value)):
+        if not (type(array) is Expanded and array.put(array.first + len(array), value)):
             self._set_copy(slot, append(self._whole(slot), value))
 
     def _set_copy(self, slot: int, array: Array) -> None:
         pause_if_due()
         copies = self._copies = self._copies or {}
         copies[slot] = (copies.get(slot, 0) + 1) % _COPIES_BEFORE_EXPANDING
-        self.values[slot] = array if copies[slot] or type(array) is not tuple else Expanded(array)
+        self.values[slot] = array if copies[slot] else Expanded(array)
 
     def _whole(self, slot: int) -> Any:
         if type(value := self.values[slot]) is Expanded:
-            value = self.values[slot] = tuple(value)
+            value = self.values[slot] = value.as_array()
         return value
 
     def _parameters(self, sql: Sql) -> Row:
