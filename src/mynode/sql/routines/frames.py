@@ -517,11 +517,13 @@ class Frame:
 
     def _known_plan(self, sql: Sql, most: int | None) -> _Ready:
         found = self.follow().plans.get(sql)
-        is_known = found is not None and found.pick(self.types) == found.types
-        if found is None or not (is_known and found.made.prepared.assumptions.still_hold(self.context.transaction)):
-            ready = _ready(self._allowed_plan(sql, self.types, self.tables, most), sql.parsed.ast)
-            found = self._follow_now().plans[sql] = _found(ready, sql, self.types)
-        return found.made
+        if found is not None and found.pick(self.types) == found.types:
+            ready = found.made
+            if ready in self.activation.recorded or ready.prepared.assumptions.still_hold(self.context.transaction):
+                return ready
+        ready = _ready(self._allowed_plan(sql, self.types, self.tables, most), sql.parsed.ast)
+        self._follow_now().plans[sql] = _found(ready, sql, self.types)
+        return ready
 
     def _allowed_plan(
         self, sql: Sql, types: Sequence[SqlType], tables: Mapping[str, int], most: int | None
