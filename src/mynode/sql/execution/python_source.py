@@ -1,8 +1,8 @@
 """Writes bound expressions as Python source.
 
-For example, `a + 1 > 5` with an INTEGER column `a` that is not NULL becomes
+For example, `a + b > 5` with SMALLINT columns that are not NULL becomes
 
-    ((t1 if -2147483648 <= (t1 := r[0] + 1) <= 2147483647 else out_of_range('integer')) > 5)
+    ((t1 if -32768 <= (t1 := r[0] + r[1]) <= 32767 else out_of_range('smallint')) > 5)
 
 and a test for None is added only for operands that can be NULL. In the source, `r` is the input row, `o` is its partner
 in a join, `rows` is a batch of rows, `c` is the execution context, and `p` are its parameters. Values without a Python

@@ -119,10 +119,18 @@ def _sign(value: float) -> float:
     return value if value != value else float((value > 0) - (value < 0))
 
 
+_SMALL: Final = 2**30 - 1
+"""Python has a fast path for comparing integers up to this size."""
+
+
 def _checked_source(source: str, type_: SqlType) -> str:
     """Python source that computes an integer and raises an error if the result does not fit into the type."""
-    most = MOST[type_]
-    return f"({{t}} if {-most - 1} <= ({{t}} := {source}) <= {most} else out_of_range('{type_}'))"
+    most, value = MOST[type_], f"({{t}} := {source})"
+    if most > _SMALL:
+        fits = f"-{_SMALL} <= {value} <= {_SMALL} or {-most - 1} <= {{t}} <= {most}"
+    else:
+        fits = f"{-most - 1} <= {value} <= {most}"
+    return f"({{t}} if {fits} else out_of_range('{type_}'))"
 
 
 _UNSIGNED: Final = "({{t}} {} {{u}} if (({{t}} := {{0}}) >= 0) & (({{u}} := {{1}}) > 0) else {{f}}({{t}}, {{u}}))"
