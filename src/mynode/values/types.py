@@ -64,6 +64,7 @@ from decimal import Decimal
 from enum import Enum
 from functools import cache, lru_cache
 from operator import attrgetter
+from threading import RLock
 from types import NoneType
 from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
@@ -216,9 +217,16 @@ class Domain(NamedTuple):
     plain: SqlType
 
 
-@dataclass(frozen=True, slots=True, weakref_slot=True)
-class SqlType:
-    """A type of columns and expressions.
+class _Interned(type):
+    def __call__(cls, *args: Any, **kwargs: Any) -> Any:
+        made = super().__call__(*args, **kwargs)
+        with _INTERNING:
+            return _EXISTING.setdefault(_all_of(made), made)
+
+
+@dataclass(frozen=True, slots=True, weakref_slot=True, eq=False)
+class SqlType(metaclass=_Interned):
+    """A type of columns and expressions. Equal types are the same object, so comparing them runs no Python code.
 
     Attributes:
         name: as clients and the catalog see it, and as PostgreSQL writes it. `type_from_text` reads it.
@@ -256,11 +264,6 @@ class SqlType:
     slots: tuple[int, ...] = ()
     origin: int = 0
     domain: Domain | None = None
-    _hash: int = field(init=False, repr=False)
-
-    def __post_init__(self) -> None:
-        # The name is not enough: all rows are a `record`, and test suites create the same types again and again.
-        object.__setattr__(self, "_hash", hash((self.name, self.oid, self.element, self.labels, self.fields)))
 
     def __str__(self) -> str:
         """The name in messages. A CHAR of any length is a `character`."""
@@ -270,13 +273,8 @@ class SqlType:
             return f"{self.element}[]"
         return "character" if self is BPCHAR else "bit" if self is BIT else self.name
 
-    def __hash__(self) -> int:
-        return self._hash
-
-    def __eq__(self, other: object) -> bool:
-        if other is self:
-            return True
-        return type(other) is SqlType and self._hash == other._hash and _all_of(self) == _all_of(other)
+    def __reduce__(self) -> tuple[type[SqlType], tuple[Any, ...]]:
+        return SqlType, _all_of(self)
 
     @property
     def base(self) -> SqlType:
@@ -320,6 +318,8 @@ class SqlType:
 
 
 _all_of: Final = attrgetter(*SqlType.__dataclass_fields__)
+_EXISTING: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
+_INTERNING: Final = RLock()
 _HEADER_BYTES: Final = 4
 """In the modifiers of VARCHAR, CHAR and NUMERIC, PostgreSQL also counts the header of a value."""
 
@@ -616,6 +616,7 @@ def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
     raise SqlSyntaxError(f'type modifier is not allowed for type "{type_}"')
 
 
+@lru_cache(_KEPT_RECORDS)
 def type_from_text(text: str) -> SqlType | None:
     """The type with this `SqlType.name`, if there is one. Raises the errors of `type_named`."""
     form = _TEXT_FORM.fullmatch(text.upper())
@@ -686,6 +687,7 @@ def interval_name(fields: int, digits: int) -> str:
     return f"interval {words.lower()}".strip() + (f"({digits})" if digits != FULL_PRECISION else "")
 
 
+@lru_cache(_KEPT_RECORDS)
 def _modified(base: SqlType, name: str, modifiers: tuple[int, ...]) -> SqlType:
     return replace(base, name=name, modifiers=modifiers, unmodified=base)
 
@@ -710,19 +712,10 @@ _ARRAYS.update({element: _array_of(element) for element in EXTENDED_TYPES})
 _BY_OID.update({type_.oid: type_ for type_ in (*EXTENDED_TYPES, *_ARRAYS.values())})
 
 
-_ENUMS: Final[WeakValueDictionary[object, SqlType]] = WeakValueDictionary()
-"""All enumerated, composite and range types in use and their arrays, so that there is only one object for each."""
-
-
-def _only_one(enum: SqlType) -> SqlType:
-    single = enum.element or enum
-    return _ENUMS.setdefault((enum.name, enum.oid, single.labels, single.fields, single.slots, single.subtype), enum)
-
-
 def enum_type(name: str, oid: int, array_oid: int, labels: tuple[str, ...], slots: tuple[int, ...] = ()) -> SqlType:
     """An enumerated type. The same arguments return the same object. By default, the slots are the ordinals."""
     slots = slots or tuple(range(len(labels)))
-    return _only_one(SqlType(name, oid, array_oid, 4, Category.ENUM, labels=labels, slots=slots))
+    return SqlType(name, oid, array_oid, 4, Category.ENUM, labels=labels, slots=slots)
 
 
 def composite_type(
@@ -730,7 +723,7 @@ def composite_type(
 ) -> SqlType:
     """Like `enum_type`, for a composite type. Raises as `record_of` does."""
     row = record_of(fields, oid, slots or tuple(range(len(fields))))
-    return _only_one(replace(row, name=name, oid=oid, array_oid=array_oid))
+    return replace(row, name=name, oid=oid, array_oid=array_oid)
 
 
 def type_of_oid(oid: int) -> SqlType | None:
@@ -751,7 +744,7 @@ def array_of(element: SqlType) -> SqlType | None:
     if element.fields and element.unmodified is not None:
         return (base := array_of(element.base)) and with_whole_parts(base, (element,))
     if element.category in (Category.ENUM, Category.RANGE) or is_composite(element):
-        return _only_one(_array_of(element))
+        return _array_of(element)
     if element.fields:
         return _array_of_rows(element)
     base = _ARRAYS.get(element.base)
@@ -839,13 +832,13 @@ def uncollated(type_: SqlType) -> SqlType:
 
 def range_type(name: str, oid: int, array_oid: int, subtype: SqlType, multirange: tuple[str, int, int]) -> SqlType:
     """A range type. The same arguments return the same object."""
-    return _only_one(SqlType(name, oid, array_oid, category=Category.RANGE, subtype=subtype, multirange=multirange))
+    return SqlType(name, oid, array_oid, category=Category.RANGE, subtype=subtype, multirange=multirange)
 
 
 def multirange_of(single: SqlType) -> SqlType:
     """The multirange type of a range type."""
     name, oid, array_oid = single.multirange or unreachable(f"{single} is a range type")
-    return _only_one(SqlType(name, oid, array_oid, category=Category.RANGE, subtype=single))
+    return SqlType(name, oid, array_oid, category=Category.RANGE, subtype=single)
 
 
 def range_within(type_: SqlType) -> SqlType | None:
