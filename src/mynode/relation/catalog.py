@@ -7,7 +7,7 @@ them, because ids are never used again.
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
-from dataclasses import dataclass, field, replace
+from dataclasses import dataclass, field
 from functools import lru_cache
 from itertools import compress, count, repeat
 from operator import attrgetter, is_
@@ -15,6 +15,7 @@ from typing import Any, Final, Literal, TypeAlias
 
 import msgpack
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
 from mynode.mvcc.cluster_version import require_newest
 from mynode.mvcc.garbage import note_garbage

@@ -7,9 +7,9 @@ computes them (`sql.execution.index_expressions`).
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Sequence
-from dataclasses import replace
 from typing import Final, Protocol, TypeAlias
 
+from mynode.base.frozen import replace
 from mynode.base.invariant import unreachable
 from mynode.relation.catalog import Catalog
 from mynode.relation.schema import Index, Table

@@ -57,18 +57,17 @@ class TableRows:
         encode_all: see `records.records_encoder`.
         arrange: see `records.arranger`.
         indexes: all indexes, ready or not. Change rows only through this object, which maintains them.
-        catalog_record: the table's record in the catalog, as it was when this object was created.
     """
 
     __slots__ = (
         "_all_pointers",
+        "_catalog_record",
         "_indexed",
         "_key_columns",
         "_key_pointers",
         "_key_values",
         "_table_key",
         "arrange",
-        "catalog_record",
         "decode_short",
         "encode",
         "encode_all",
@@ -90,7 +89,7 @@ class TableRows:
         self.decode_short = record_decoder(table)
         self.long_values = LongValues(table)
         self.arrange = arranger(table)
-        self.catalog_record = encode_table(table)
+        self._catalog_record = b""
         self.indexes = tuple(entries_of(table, index) for index in table.indexes)
         self._key_columns = table.primary_key.columns if table.primary_key else ()
         self._key_values = values_at(self._key_columns)
@@ -127,9 +126,11 @@ class TableRows:
     def is_current(self, transaction: Transaction) -> bool:
         """Whether the transaction sees the same schema. The read enters its read set, so a later change conflicts."""
         record = transaction.get(table_record_key(self._table_key, transaction.database))
-        if record is not None and record != self.catalog_record and decode_relation(record) == self.table:
-            self.catalog_record = record  # An older release wrote it in another form.
-        return record == self.catalog_record
+        if record is not None and record != self._catalog_record:
+            # An older release may have written it in another form, and a table with a NaN equals no copy of itself.
+            if decode_relation(record) == self.table or record == encode_table(self.table):
+                self._catalog_record = record
+        return record == self._catalog_record
 
     def key_of(self, row: Row) -> bytes:
         """The key of a row, for a table with a primary key. Raises `ProgramLimitExceededError`."""

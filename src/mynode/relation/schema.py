@@ -7,11 +7,10 @@ ordinal, and those of other tables by name.
 from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterator
-from dataclasses import replace
 from enum import Enum
 from typing import ClassVar, Final
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.relation.constraint_names import default_names
 from mynode.relation.extensions import NO_ADDITIONS, Additions

@@ -34,13 +34,12 @@ from __future__ import annotations
 
 from collections import Counter, defaultdict
 from collections.abc import Container, Iterable, Mapping, Set
-from dataclasses import replace
 from itertools import chain, filterfalse
 from typing import Final, TypeAlias
 
 from msgspec import structs
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import MAX_COPIED_LOCKS, MAX_ROW_LOCKS
 from mynode.base.pausing import in_portions, pause_if_due, with_pauses
 from mynode.mvcc.garbage import notes_within

@@ -6,7 +6,6 @@ For example, in `WHERE id = $1 AND name = $2` the first parameter gets the type 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from functools import cache
 from typing import Final, TypeAlias
 
 from mynode.base.invariant import unreachable
@@ -188,8 +187,9 @@ def converter(types: Sequence[SqlType], value_types: ValueTypes) -> Convert:
 
     It raises `NumericOutOfRangeError`, `CharacterNotInRepertoireError` or `InvalidTextRepresentationError`.
     """
-    every = map(cache(_step), types, value_types, strict=True)
-    steps = [(at, step) for at, step in enumerate(every) if step is not None]
+    pairs = list(zip(types, value_types, strict=True))
+    known = {pair: _step(*pair) for pair in dict.fromkeys(pairs)}
+    steps = [(at, step) for at, pair in enumerate(pairs) if (step := known[pair]) is not None]
 
     def convert(values: Row) -> Row:
         converted = list(values)

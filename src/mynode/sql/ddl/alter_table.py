@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from dataclasses import replace
 from typing import Final
 
 from mynode.base.errors import InvariantViolation
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.mvcc.keyspace import after_prefix
 from mynode.mvcc.locks import ACCESS_EXCLUSIVE

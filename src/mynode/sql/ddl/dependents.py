@@ -6,8 +6,8 @@ See `relation.dependencies` for why this happens afterwards, and `sql.cascade` f
 from __future__ import annotations
 
 from collections.abc import Collection
-from dataclasses import replace
 
+from mynode.base.frozen import replace
 from mynode.relation.catalog import Catalog, put_object
 from mynode.relation.definitions import definitions_in, document_of, is_bound, with_definitions
 from mynode.relation.dependencies import Need, changes_between, dependents_on
@@ -16,6 +16,7 @@ from mynode.sql.binding.names import use_types
 from mynode.sql.execution.context import Execute, Execution, ExecutionContext
 from mynode.sql.plan.result import Notice
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.ast.walking import nodes_in
 lazy from mynode.sql import cascade
 lazy from mynode.sql.schema import open_constants
 
@@ -38,7 +39,7 @@ def with_dependents(execute: Execute, statement: ast.Statement, node: plan.Plan,
 
 def has_cascade(statement: object) -> bool:
     """Whether the statement, or any of its actions, says CASCADE."""
-    return any(getattr(part, "cascade", False) for part in ast.walk(statement))
+    return any(getattr(part, "cascade", False) for part in nodes_in(statement))
 
 
 def finish(

@@ -2,9 +2,9 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
 from typing import assert_never
 
+from mynode.base.frozen import replace
 from mynode.base.progress import Progress, report
 from mynode.base.sql_errors import DuplicateTableError, LockNotAvailableError
 from mynode.mvcc.locks import BY_NAME, NOWAIT

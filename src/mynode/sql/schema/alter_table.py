@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import suppress
-from dataclasses import replace
 from typing import Final, assert_never
 
+from mynode.base.frozen import replace
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COLUMNS
 from mynode.base.sql_errors import (

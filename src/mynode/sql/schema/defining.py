@@ -12,12 +12,12 @@ the statement (`schema.open_constants`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
 from itertools import chain, repeat
 from typing import Any, Final
 
 from msgspec import Struct, structs
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import SqlError
 from mynode.relation.definitions import FOUND, KEY, LAYOUT, OWN, READ, Use, document_of, with_uses
 from mynode.relation.extensions import Added

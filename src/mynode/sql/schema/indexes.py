@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.limits import MAX_INDEX_COLUMNS
 from mynode.base.sql_errors import (
     DependentObjectsError,

@@ -2,8 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
     PrerequisiteStateError,

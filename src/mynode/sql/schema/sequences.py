@@ -3,8 +3,8 @@
 from __future__ import annotations
 
 from collections.abc import Collection, Iterable, Mapping, Sequence
-from dataclasses import replace
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     DependentObjectsError,
     DuplicateTableError,

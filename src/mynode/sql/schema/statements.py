@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Mapping
-from dataclasses import replace
 from typing import assert_never
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,

@@ -3,9 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Container, Mapping
-from dataclasses import replace
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.limits import MAX_COLUMNS
 from mynode.base.sql_errors import (
     DuplicateColumnError,

@@ -229,7 +229,7 @@ def _count(kind: object, written: str) -> int:
     return len(_COMMON.findall(written)) if kind is _RUN_KIND else kind is not _SPACE_KIND
 
 
-@lru_cache(512)
+@lru_cache(4_096)
 def _common_token(spaced: str) -> tuple[str, str, str]:
     """The fields of a `_COMMON` token, without its position."""
     found, first = spaced.rstrip(), spaced[0]

@@ -18,12 +18,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator
-from dataclasses import replace
 from itertools import combinations
 from math import prod
 from typing import Final
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.base.pausing import pause_if_due
 from mynode.sql import plan
 from mynode.sql.optimizer.comparisons import equated

@@ -10,10 +10,9 @@ query implies:
 from __future__ import annotations
 
 from collections.abc import Iterator, Sequence
-from dataclasses import replace
 from itertools import chain
 
-from mynode.base.frozen import Frozen
+from mynode.base.frozen import Frozen, replace
 from mynode.relation.paths import ADDRESS, AccessPath, access_paths, path_of, primary_path
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.fold_constants import folded, is_cast_to_text, text_in

@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any, Final
 
+from msgspec.structs import astuple
+
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 
@@ -34,3 +36,17 @@ def walk(tree: object) -> Iterator[object]:
         yield node
         if type(node) not in _SIMPLE:
             waiting += parts(node)
+
+
+def nodes_in(tree: object) -> list[object]:
+    """Like `walk`, but without texts, numbers and None, and several times as fast."""
+    found = [tree]
+    for node in found:  # The list grows during the loop.
+        pause_if_due()
+        if isinstance(node, tuple):
+            found += [each for each in node if type(each) not in _SIMPLE]
+        elif isinstance(node, Frozen):
+            found += [each for each in astuple(node) if each and type(each) not in _SIMPLE]
+        else:
+            found += [each for each in parts(node) if type(each) not in _SIMPLE]
+    return found

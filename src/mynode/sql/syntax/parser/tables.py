@@ -2,9 +2,10 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass, replace
+from dataclasses import dataclass
 from typing import Final
 
+from mynode.base.frozen import replace
 from mynode.base.sql_errors import (
     InvalidForeignKeyError,
     InvalidTableDefinitionError,
