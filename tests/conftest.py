@@ -15,6 +15,7 @@ import structlog
 from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
+from mynode.base import caches
 from mynode.base.pausing import counted_turns
 from mynode.verification.simulation.main import deterministic_scheduling
 from tests.support.examples import IS_SOAK
@@ -78,6 +79,14 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether golden scripts shall be rewritten instead of compared."""
     return bool(request.config.getoption("--rewrite"))
+
+
+@pytest.fixture
+def small_budget(monkeypatch: pytest.MonkeyPatch) -> caches.Budget:
+    """The caches that the test makes have room for some dozen plans. Those of other tests do not count."""
+    monkeypatch.setattr(caches, "BUDGET", budget := caches.Budget())
+    budget.limit_bytes = 2_000_000
+    return budget
 
 
 @pytest.fixture

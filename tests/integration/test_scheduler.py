@@ -33,8 +33,9 @@ class Machine:
     def taken_bytes(self) -> int:
         return self.taken + self.untidy + self.cached
 
-    def drop_caches(self) -> None:
-        self.cached = 0
+    def drop_caches(self) -> bool:
+        self.cached = max(0, self.cached - 300 * MIB)
+        return self.cached > 0
 
     def tidy(self) -> None:
         self.untidy = 0
@@ -240,3 +241,11 @@ async def test_the_caches_give_way_to_long_values_and_before_a_failure(autojump_
     await machine.run("one", needs * MIB, step=step * MIB)
     assert machine.cached == left * MIB
     assert machine.most >= needs * MIB
+
+
+async def test_no_statement_fails_while_large_caches_give_way_in_steps(autojump_clock) -> None:
+    machine = Machine()
+    machine.cached = 800 * MIB
+    await machine.run("one", 800 * MIB)
+    assert machine.cached == 0
+    assert machine.most >= 800 * MIB

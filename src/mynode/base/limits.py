@@ -129,12 +129,10 @@ MAX_REPEATED_PARTS: Final = 500_000
 """Values and operators that a statement gains by nested repetitions of operands."""
 MAX_WITH_USES: Final = 1_000
 """How often one statement can use WITH queries. Each copy of a query counts the uses in it again."""
-KEPT_CATALOGS: Final = 16
-KEPT_RELATIONS: Final = 10_000
-"""A node caches the catalogs of so many databases, and of more while they have fewer tables and views in all."""
-PLAN_CACHE_ENTRIES: Final = 1_024
-PLAN_CACHE_CHARS: Final = 4 * MIB
-"""How many syntax trees and plans a node caches, and the total length of the statements in each cache."""
+DERIVED_BYTES: Final = 128 * MIB
+"""Memory for plans, catalogs and the like, in a process without `memory_shares`; see `base.caches`."""
+LONG_TEXTS_CHARS: Final = 4 * MIB
+"""The total length of the texts above `SHORT_QUERY_CHARS` in each such cache."""
 SIMILAR_CHARS: Final = 256 * KIB
 SIMILAR_LITERALS: Final = 10_000
 """Texts up to this length, with fewer than so many literals, parameters and quoted names, can share a plan."""
@@ -151,8 +149,6 @@ PLAN_VARIANTS: Final = 128
 """How many plans one statement can have for different values of its parameters."""
 KEPT_CONVERTERS: Final = 128
 """For how many source types and settings a routine's type keeps its compiled conversion."""
-KEPT_STATISTICS: Final = 256
-"""The number of tables whose decoded statistics a node caches."""
 SAMPLE_LEAVES: Final = 400
 SAMPLE_BYTES: Final = 4 * MIB
 SAMPLE_VALUES: Final = 400_000
@@ -186,8 +182,6 @@ BATCH_TRIES: Final = 3
 """How often a job is part of a batch that loses a conflict before it returns to its session."""
 BATCH_PATIENCE_S: Final = 3
 """How long a node waits for the batcher's answer. Then it settles the statement itself."""
-BATCH_CONTEXTS: Final = 256
-"""For how many combinations of a user and settings the batcher keeps their decoded form."""
 OPTIMISTIC_WRITES: Final = 256
 """A statement outside a transaction that writes more keys acquires its locks before it is proposed."""
 MAX_ROW_LOCKS: Final = 100_000
@@ -371,11 +365,9 @@ SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 
 # --- page file ------------------------------------------------------------------------------------------------------
 DECODED_ROWS_BYTES: Final = 256 * MIB
-"""Memory for the decoded rows of tables that are scanned repeatedly."""
 DECODED_COLUMNS_BYTES: Final = 512 * MIB
-"""Memory for the decoded columns of large tables, in a process without `memory_shares`; see `mvcc.stretches`."""
 PAGE_CACHE_BYTES: Final = 256 * MIB
-"""Memory for tree nodes that are in the page file. Changes since the last checkpoint need additional memory."""
+"""The caches of decoded rows, of decoded columns and of tree nodes, in a process without `memory_shares`."""
 
 WRITE_BEHIND_BYTES: Final = 2 * MIB
 """After so many bytes were written to a file, the system is told to begin writing them to the disk."""

@@ -262,6 +262,11 @@ class RowCache:
         # A sample could miss the long rows, or the long elements of an array.
         return max(sum(self._size_of([row]) for row in rows), _long_bytes(leaf, keys))
 
+    def trim(self) -> None:
+        """Evict rows until the rest is within `limit_bytes`."""
+        while self.kept_bytes > self.limit_bytes and self._sizes:
+            self._evict_oldest()
+
     def _evict_oldest(self) -> None:
         try:
             oldest, size = self._sizes.popitem(last=False)

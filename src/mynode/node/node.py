@@ -132,10 +132,11 @@ from mynode.base.limits import (
     WORK_BYTES,
 )
 from mynode.base.log import Log
-from mynode.base.memory_shares import MemoryShares
+from mynode.base.memory_shares import CachePool, MemoryShares
 from mynode.machine.machine import Machine, MachineStatus
 from mynode.mvcc.cluster_version import named_nodes
 from mynode.mvcc.view import ReadView
+from mynode.node.caches import caches_of
 from mynode.node.files import NodeFiles
 from mynode.node.reports import SharedAsk, members_report, status_report
 from mynode.node.surroundings import Surroundings, Timing
@@ -273,7 +274,8 @@ class Node:
             health=self.health,
             more=lambda peer: (witness.testimony(peer),) if releases.is_current(peer) else (),
         )
-        self._scheduler = Scheduler(max_memory_bytes, surroundings.memory, surroundings.is_busy, space.drop_cache)
+        self.caches = CachePool(self._shares.caches, partial(caches_of, space))
+        self._scheduler = Scheduler(max_memory_bytes, surroundings.memory, surroundings.is_busy, self.caches.give_way)
         self._engine.numbers.source = self._counters = LeaderCounters(
             self.raft, sequences=self._sequences_inbox, requests=self._requests_inbox
         )

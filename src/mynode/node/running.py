@@ -20,20 +20,17 @@ from mynode.backup.continuous.archive import open_archive
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
 from mynode.base.log import Log
 from mynode.base.measures import Measures
-from mynode.base.memory_shares import MemoryShares
 from mynode.base.process.memory import process_memory
 from mynode.base.security.access import Access
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
 from mynode.config import NodeConfig
 from mynode.listener.port import serve
-from mynode.mvcc.stretches import COLUMN_CACHE
+from mynode.node.caches import adapt_caches
 from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
 from mynode.node.node import Node
 from mynode.node.surroundings import Surroundings, Timing
-from mynode.relation.long_values import VALUE_CACHE
-from mynode.relation.records import ROW_CACHE
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
@@ -173,9 +170,8 @@ async def run_node(
     token = find_token(config)
     backup = _backup_target(config)
     advertised = config.advertise or config.members.get(config.node_id, config.listen)
-    cache_bytes = _divide_memory(config.max_memory)
     with (
-        open_files(config.data_dir, identity, segment_bytes=config.log_segment_bytes, cache_bytes=cache_bytes) as files,
+        open_files(config.data_dir, identity, segment_bytes=config.log_segment_bytes) as files,
         disk_thread() as run_log_work,
     ):
         async with open_bridge():
@@ -221,6 +217,7 @@ async def run_node(
                 trusts_network=config.insecure,
             )
             services = [partial(serve_here, sessions=node.front, cluster=node, peers=node)]
+            services.append(partial(adapt_caches, node.caches, node.space))
             if certificates is not None:
                 services.append(partial(_log_warnings, node))
             if config.otlp_traces_url is not None:
@@ -238,11 +235,3 @@ async def _log_warnings(node: Node) -> None:
 
 async def _export_spans(url: str, identity: NodeIdentity, node: Node) -> None:
     await export_spans(url, identity, node.tracer)
-
-
-def _divide_memory(max_bytes: int) -> int:
-    """Set the limits for decoded rows and columns, and return the limit for the page cache."""
-    shares = MemoryShares.of(max_bytes)
-    ROW_CACHE.limit_bytes, COLUMN_CACHE.limit_bytes = shares.rows, shares.columns
-    VALUE_CACHE.limit_bytes = shares.rows // 2
-    return shares.pages

@@ -10,9 +10,9 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
+from mynode.base.caches import cached
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
-from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     FeatureNotSupportedError,
@@ -206,7 +206,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
 }
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@lru_cache(1_024)
 def _binary(type_: SqlType) -> _Binary:
     if type_ in REGISTERED:
         return _Binary(_encode_object, binary.decode_oid)
@@ -282,13 +282,14 @@ def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes,
 
     Raises `ProtocolViolationError` for a wrong number of formats.
     """
-    return _shape(tuple(columns), origins_of(columns), tuple(formats))
+    return _shape((tuple(columns), origins_of(columns), tuple(formats)))
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@cached(300, lambda result: len(result[0]))
 def _shape(
-    columns: tuple[ColumnInfo, ...], origins: tuple[tuple[int, int], ...], formats: tuple[int, ...]
+    result: tuple[tuple[ColumnInfo, ...], tuple[tuple[int, int], ...], tuple[int, ...]],
 ) -> tuple[bytes, Sequence[Encode]]:
+    columns, origins, formats = result
     described: list[WireColumn] = []
     encoders: list[Encode] = []
     for column, origin, each in zip(columns, origins, spread(formats, len(columns), "result"), strict=True):
@@ -327,14 +328,14 @@ def type_name_of(oid: int) -> str | None:
     return found.name
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@cached(16, len)
 def bound_types(oids: tuple[int, ...]) -> TypeNames:
     """The names of the types that parameters are bound to. A text can also stand for a value of another type."""
     found = tuple([_LOOSE[oid] if oid in _LOOSE else type_name_of(oid) for oid in oids])
     return found if any(found) else ()
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@lru_cache(1_024)
 def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     """What reads a value of this type that is not NULL, in the format 0 (text) or 1 (binary). It raises an `SqlError`.
 

@@ -26,11 +26,11 @@ from struct import Struct
 from struct import error as struct_error
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import PLAN_CACHE_CHARS, PLAN_CACHE_ENTRIES, PORTION, SHORT_STATEMENT_CHARS
-from mynode.base.text_cache import text_cache
+from mynode.base.limits import PORTION, SHORT_STATEMENT_CHARS
 from mynode.postgres import replies
 from mynode.postgres.codec import Codec
 from mynode.postgres.formats import lacks_types, shape, with_types
@@ -327,7 +327,7 @@ class Rounds:
         if types is None or status is None:
             return None
         try:
-            shared, told = _described(preparation.parse, types, columns, origins_of(columns))
+            shared, told = _described((preparation.parse, types, columns, origins_of(columns)))
         except MyNodeError:
             return None
         if not self._session.accept(reply, status):
@@ -394,7 +394,7 @@ def _only_statement(sql: str) -> tuple[int, str] | None:
     return (len(sql) - len(text), text.rstrip()) if text[:1].isalpha() else None
 
 
-@text_cache(PLAN_CACHE_ENTRIES, PLAN_CACHE_CHARS)
+@cached(6, len, only_repeated=True)
 def _parsed(parse: bytes) -> Statement | None:
     """The statement for the bytes of a `Parse` after its name. All clients share it, only to keep its codec."""
     match whole_requests(message(b"P", b"\0" + parse)):
@@ -403,11 +403,10 @@ def _parsed(parse: bytes) -> Statement | None:
     return None
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
-def _described(
-    parse: bytes, types: tuple[SqlType, ...], columns: tuple[ColumnInfo, ...], _origins: object
-) -> tuple[Statement, bytes]:
+@cached(8, lambda described: len(described[0]), only_repeated=True)
+def _described(described: tuple[bytes, tuple[SqlType, ...], tuple[ColumnInfo, ...], object]) -> tuple[Statement, bytes]:
     """Like `_parsed`, with a description. Also returns the replies to a `Describe` of the statement."""
+    parse, types, columns, _origins = described
     parsed = _parsed(parse) or unreachable("a round prepares one statement")
     shared = Statement(parsed.sql, parsed.declared)
     oids, _ = shared.describe(types, columns)

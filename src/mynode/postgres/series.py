@@ -17,8 +17,8 @@ from itertools import repeat
 from struct import Struct
 from typing import Final, TypeAlias
 
+from mynode.base.caches import Cache
 from mynode.base.limits import SHORT_STATEMENT_CHARS
-from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.postgres.replies import message
 from mynode.postgres.session import StatementFailed
@@ -39,7 +39,6 @@ _MOST_PARTS: Final = 3
 """A longer pipeline gains from running ahead (`postgres.portals`)."""
 _MOST_MESSAGES: Final = 5 * _MOST_PARTS
 _TRACE_PARENT: Final = re.compile(r"traceparent='[-0-9a-f]{55}'")
-_SHAPES_KEPT: Final = 256
 
 
 class Series:
@@ -69,7 +68,7 @@ class Scripts:
     """Splits the texts of a node's clients into statements, and remembers those with several."""
 
     def __init__(self) -> None:
-        self._valid: RecentlyUsed[str, tuple[str, Sequence[Located]]] = RecentlyUsed(_SHAPES_KEPT)
+        self._valid: Cache[str, tuple[str, Sequence[Located]]] = Cache(4)
         """By its shape, the first text that had no syntax error, and its statements."""
 
     def checked(self, sql: str) -> Sequence[Located]:
@@ -79,7 +78,7 @@ class Scripts:
         the value of a literal, it may come when that statement runs, like those that PostgreSQL finds after parsing.
         """
         statements = _located(sql)
-        if len(statements) > 1 and (key := _key_of(sql)) not in self._valid:
+        if len(statements) > 1 and self._valid.get(key := _key_of(sql)) is None:
             for offset, text in statements:
                 try:
                     parse(text)

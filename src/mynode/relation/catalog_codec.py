@@ -45,16 +45,16 @@ types have slots, unless these are the ordinals.
 
 from __future__ import annotations
 
-from dataclasses import replace
+from functools import lru_cache
 from typing import Any, Final, TypeAlias
 from zlib import crc32
 
 import msgpack
 from msgspec.structs import astuple
 
+from mynode.base.caches import cached
+from mynode.base.frozen import replace
 from mynode.base.invariant import invariant, unreachable
-from mynode.base.limits import MIB
-from mynode.base.text_cache import text_cache
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.relation.extensions import decode_additions, encode_additions
 from mynode.relation.names import PUBLIC, RelationKey, name_of, relation_key, schema_of
@@ -120,8 +120,6 @@ from mynode.values.types import (
     uncollated,
 )
 
-_KEPT_BYTES: Final = 4 * MIB
-_KEPT_RELATIONS: Final = 2_048
 _FORMAT: Final = 3
 
 _Fields: TypeAlias = dict[str, Any]
@@ -245,7 +243,7 @@ def encode_sequence(sequence: Sequence) -> bytes:
     return encoded
 
 
-@text_cache(_KEPT_RELATIONS, _KEPT_BYTES)
+@cached(4, len)
 def decode_relation(record: bytes) -> Table | View | Sequence:
     """The table, view or sequence of a record. A change of the schema reads the same records several times."""
     fields: _Fields = msgpack.unpackb(record, use_list=False)
@@ -499,6 +497,7 @@ so that equal tables have equal records whichever version wrote them.
 _TYPES: Final = {"INTEGER": BIGINT, "FLOAT": FLOAT, "BPCHAR": BPCHAR}
 
 
+@lru_cache(1_024)
 def _encode_type(type_: SqlType) -> str | _Fields:
     single = type_.element or type_
     if type_.collation is not None:

@@ -20,9 +20,8 @@ from typing import Any, Final, NamedTuple
 
 import msgspec
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
-from mynode.base.limits import KEPT_RELATIONS, MIB
-from mynode.base.text_cache import text_cache
 from mynode.relation.routines import Parameter, Routine, Trigger
 from mynode.relation.schema import (
     Check,
@@ -86,7 +85,7 @@ def is_bound(text: str) -> bool:
     return text.startswith("{")
 
 
-@text_cache(KEPT_RELATIONS, 4 * MIB)
+@cached(8, len)
 def document_of(text: str) -> Document:
     """The inverse of `Document.encoded`."""
     return msgspec.json.decode(text, type=Document)

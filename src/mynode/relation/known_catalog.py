@@ -6,9 +6,9 @@ from collections.abc import Callable, Collection
 from dataclasses import replace
 from typing import Any, Final
 
+from mynode.base.caches import BUDGET, Cache, Charge
 from mynode.base.ids import Version
-from mynode.base.limits import KEPT_CATALOGS, KEPT_RELATIONS, PLAN_CACHE_ENTRIES
-from mynode.base.recently_used import RecentlyUsed
+from mynode.base.limits import KIB
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -19,6 +19,9 @@ _KEPT: Final = 4
 """Old transactions, and those that change the schema, each see a different catalog."""
 _BUILT_IN: Final = 100
 """Once they have been queried, the rows of `pg_catalog` take as much memory as so many tables."""
+_RELATION_BYTES: Final = 8 * KIB
+_COPIED_BYTES: Final = 200
+"""Each further catalog of a database shares the unchanged relations, and has only dicts of its own."""
 
 
 class KnownCatalogs:
@@ -32,10 +35,11 @@ class KnownCatalogs:
         checked_at: the newest version known to have this catalog.
     """
 
-    __slots__ = ("_forget", "_recent", "catalog", "checked_at")
+    __slots__ = ("_charge", "_forget", "_recent", "catalog", "checked_at")
 
     def __init__(self, view: ReadView, database: DatabaseId, forget: Callable[[Catalog], None]) -> None:
         self.catalog = Catalog.load(view, database)
+        self._charge = Charge(_size_bytes(self.catalog, _RELATION_BYTES))
         self.checked_at: Version = view.version
         self._recent: list[tuple[object, Catalog]] = [(self.catalog.version, self.catalog)]
         self._forget = forget
@@ -45,6 +49,7 @@ class KnownCatalogs:
         version = self.catalog.version
         if view.version < version or view.newest_exceeds(CATALOG, CATALOG_END, version):
             self.catalog = self._used(view.newest_in(CATALOG, CATALOG_END), view)
+            self._charge = Charge(_size_bytes(self.catalog, _RELATION_BYTES))
         self.checked_at = view.version
 
     def changed_by(self, transaction: Transaction, committed: Catalog) -> Catalog:
@@ -70,18 +75,22 @@ class KnownCatalogs:
             new = replace(new, basis=basis)
         if before := next((each for each in known if each.basis == new.basis), None):
             new.derived[lasting_plans] = lasting_plans(before)
+        new.derived[Charge] = Charge(_size_bytes(new, _COPIED_BYTES))  # Plans can keep it for long.
         return new
 
 
-def lasting_plans(catalog: Catalog) -> RecentlyUsed[object, Any]:
+def lasting_plans(catalog: Catalog) -> Cache[object, Any]:
     """What has been planned for routines, in any catalog with this basis. Check its `Reliance` before use."""
-    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(lasting_plans)
+    plans: Cache[object, Any] | None = catalog.derived.get(lasting_plans)
     if plans is None:
-        plans = catalog.derived[lasting_plans] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+        plans = catalog.derived[lasting_plans] = Cache(16)
     return plans
 
 
 def are_too_many(kept: Collection[KnownCatalogs]) -> bool:
     """Whether the catalogs of one database must go before those of another are kept."""
-    relations = sum([_BUILT_IN + len(each.catalog.tables) + len(each.catalog.views) for each in kept])
-    return len(kept) >= KEPT_CATALOGS and relations >= KEPT_RELATIONS
+    return len(kept) > 1 and 2 * sum([_size_bytes(each.catalog, _RELATION_BYTES) for each in kept]) > BUDGET.limit_bytes
+
+
+def _size_bytes(catalog: Catalog, relation_bytes: int) -> int:
+    return (_BUILT_IN + len(catalog.tables) + len(catalog.views)) * relation_bytes

@@ -7,11 +7,11 @@ the end, with defaults.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Final, TypeAlias
 
 import msgspec
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.relation.roles import EVERYBODY, EXECUTE, SUPERUSER_ID, Grant
 
@@ -222,7 +222,7 @@ def encode_routine(routine: Routine) -> bytes:
     return msgspec.msgpack.encode(routine)
 
 
-@lru_cache(1_024)
+@cached(4, len)
 def decode_routine(record: bytes) -> Routine:
     """The routine of a record."""
     return msgspec.msgpack.decode(record, type=Routine)

@@ -126,10 +126,11 @@ class TableRows:
     def is_current(self, transaction: Transaction) -> bool:
         """Whether the transaction sees the same schema. The read enters its read set, so a later change conflicts."""
         record = transaction.get(table_record_key(self._table_key, transaction.database))
-        if record is not None and record != self._catalog_record:
-            # An older release may have written it in another form, and a table with a NaN equals no copy of itself.
-            if decode_relation(record) == self.table or record == encode_table(self.table):
-                self._catalog_record = record
+        if record is None or record == self._catalog_record:
+            return record is not None
+        # An older release may have written it in another form, and a table with a NaN equals no copy of itself.
+        if decode_relation(record) == self.table or record == encode_table(self.table):
+            self._catalog_record = record
         return record == self._catalog_record
 
     def key_of(self, row: Row) -> bytes:

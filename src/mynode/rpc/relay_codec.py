@@ -26,10 +26,11 @@ import msgpack
 import msgspec
 from msgspec import Meta
 
+from mynode.base.caches import Cache, cached
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.ids import Natural
-from mynode.base.limits import MAX_PARAMETERS, MAX_SESSION_STATE_BYTES, MIB, PLAN_CACHE_ENTRIES
+from mynode.base.limits import MAX_PARAMETERS, MAX_SESSION_STATE_BYTES, MIB
 from mynode.base.progress import CopyProgress
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
 from mynode.relation.records import StoredRows, decode_record, decode_records
@@ -213,7 +214,7 @@ def _unpack(data: bytes) -> Any:
     return msgpack.unpackb(data, use_list=False, ext_hook=_extension)
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@lru_cache(1_024)
 def _type(data: bytes) -> SqlType:
     if isinstance(found := _unpack(data), int):
         return type_of_oid(found) or UNKNOWN
@@ -224,7 +225,7 @@ def _type(data: bytes) -> SqlType:
     return SqlType(**given)
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@cached(12, len)
 def _columns(data: bytes) -> _Columns:
     """The same object for the same bytes, by which the proxy's codecs recognize a result."""
     described, origins = _unpack(data)
@@ -241,7 +242,7 @@ def _pack_names(columns: _Columns) -> bytes:
     return _pack_columns(tuple(ColumnInfo(each.name, each.type_name) for each in columns))
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
+@cached(12, len)
 def _known(data: bytes) -> _Columns:
     """Columns that a node only compares with its own. A user's type needs no more than its oid for that."""
     return tuple(ColumnInfo(name, text, SqlType(text, oid) if oid else None) for name, text, oid in _KNOWN.decode(data))
@@ -256,13 +257,12 @@ class _ByIdentity:
 
     def __init__(self, pack_columns: Callable[[_Columns], bytes]) -> None:
         self._pack = pack_columns
-        self._known: dict[int, tuple[_Columns, bytes]] = {}
+        self._known: Cache[int, tuple[_Columns, bytes]] = Cache(8)
 
     def packed(self, columns: _Columns) -> bytes:
         if (found := self._known.get(id(columns))) is None:
-            if len(self._known) >= PLAN_CACHE_ENTRIES:
-                self._known.clear()
-            found = self._known[id(columns)] = columns, self._pack(columns)
+            found = columns, self._pack(columns)
+            self._known.put(id(columns), len(found[1]), found)
         return found[1]
 
 
@@ -382,14 +382,12 @@ class NodeCodec:
     def __init__(self, *, is_for_proxy: bool, refuse: Callable[[StatementRequest, MyNodeError], None]) -> None:
         self._is_for_proxy, self._refuse = is_for_proxy, refuse
         self._columns = _ByIdentity(self._pack_for_proxy if is_for_proxy else _pack_names)
-        self._sent: dict[bytes, _Columns] = {}
+        self._sent: Cache[bytes, _Columns] = Cache()
         """The columns of recent results, by the bytes with which they come back. A session compares by identity."""
         self._packer = self._new_packer()
 
     def _pack_for_proxy(self, columns: _Columns) -> bytes:
-        if len(self._sent) >= PLAN_CACHE_ENTRIES:
-            self._sent.clear()
-        self._sent[_pack_known(columns)] = columns
+        self._sent.put(known := _pack_known(columns), len(known), columns)
         return _pack_columns(columns)
 
     def _new_packer(self) -> msgpack.Packer:

@@ -37,13 +37,13 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.caches import Cache
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import without_message
 from mynode.base.limits import (
     BATCH_BYTES,
-    BATCH_CONTEXTS,
     BATCH_JOBS,
     BATCH_READS,
     KIB,
@@ -53,7 +53,6 @@ from mynode.base.limits import (
 )
 from mynode.base.log import Log
 from mynode.base.pausing import without_waits
-from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
@@ -75,7 +74,7 @@ from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedSta
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.host import Host
-from mynode.session.plans import CHANGES, Found, Plans
+from mynode.session.plans import CHANGES, Found, KnownPlans, Plans
 from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine import SqlEngine
 from mynode.sql.execution.context import Execution, ExecutionContext
@@ -135,8 +134,8 @@ class Batches:
         self.numbers = engine.numbers
         self._now = now
         self._random = random
-        self._plans = Plans(engine, {})
-        self._contexts: RecentlyUsed[bytes, SessionData] = RecentlyUsed(BATCH_CONTEXTS)
+        self._plans = Plans(engine, KnownPlans())
+        self._contexts: Cache[bytes, SessionData] = Cache(64)
 
     def begin(self, view: ReadView, held: Held | None = None, must_wait: MustWait | None = None) -> Batch:
         """An empty batch on this view. `held` returns the modes in which others than a session lock a row."""

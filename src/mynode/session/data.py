@@ -23,16 +23,16 @@ from contextlib import contextmanager
 from contextvars import Context, copy_context
 from dataclasses import replace
 from datetime import tzinfo
-from functools import lru_cache
 from random import Random
 from typing import Final
 
 import msgpack
 
+from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
-from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB, PLAN_CACHE_ENTRIES
+from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
 from mynode.base.measures import Measures
 from mynode.base.pausing import in_place
 from mynode.base.progress import report_to
@@ -104,8 +104,8 @@ _NO_NAMES: Final[frozenset[str]] = frozenset()
 _TOO_MUCH_PREPARED: Final = f"the sessions of this node have prepared more than {MAX_NODE_PREPARED_BYTES // MIB} MiB"
 
 
-@lru_cache(PLAN_CACHE_ENTRIES)
-def _token(*_settings: Hashable) -> object:
+@cached(1, len)
+def _token(_settings: tuple[Hashable, ...]) -> object:
     return object()
 
 
@@ -132,7 +132,7 @@ class SessionRegistry:
         self.allowance = allowance
         self.node_id = node_id
         self.statistics = Statistics(measures or Measures())
-        self.plans: KnownPlans = {}
+        self.plans = KnownPlans()
         self.locks = NodeLocks()
         self._all: set[SessionData] = set()
         self.backends = Backends(node_id, self.statistics, host or Host())
@@ -279,7 +279,7 @@ class SessionData:
             self._variables.run(report_to, self.backend.note_progress)
             self._variables_of, names = effective, (self.identity, self.run_by, self.search_path)
             self._meaning = _token(
-                *names, effective.has_row_security, self.time_zone, self.interval_style, effective.styles
+                (*names, effective.has_row_security, self.time_zone, self.interval_style, effective.styles)
             )
         return self._variables
 

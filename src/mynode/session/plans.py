@@ -12,6 +12,7 @@ from typing import Final, TypeAlias
 
 from msgspec import Struct
 
+from mynode.base.caches import Cache
 from mynode.base.limits import SHORT_QUERY_CHARS
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.keyspace import DatabaseId
@@ -42,8 +43,21 @@ class Plan(Struct, eq=False):
     valid: range = range(0)
 
 
-KnownPlans: TypeAlias = dict[tuple[str, object], Plan]
-"""By text and meaning. It has as many entries as the engine's caches at most, and the oldest goes first."""
+class KnownPlans:
+    """The plans of a node.
+
+    Attributes:
+        cache: by text and meaning.
+        catalogs: for each database, the newest catalog for which a plan was prepared.
+    """
+
+    __slots__ = ("cache", "catalogs")
+
+    def __init__(self) -> None:
+        self.cache: Cache[tuple[str, object], Plan] = Cache(2)
+        self.catalogs: dict[DatabaseId, CatalogVersion] = {}
+
+
 Found: TypeAlias = tuple[Plan, Row, General | None]
 """A plan, the values of its parameters, and the general statement if these include the literals of the text."""
 
@@ -51,11 +65,11 @@ Found: TypeAlias = tuple[Plan, Row, General | None]
 class Plans:
     """Looks plans up in `known`, and adds new ones."""
 
-    __slots__ = ("_engine", "_known")
+    __slots__ = ("_catalogs", "_engine", "_known")
 
     def __init__(self, engine: SqlEngine, known: KnownPlans) -> None:
         self._engine = engine
-        self._known = known
+        self._known, self._catalogs = known.cache, known.catalogs
 
     def find(self, sql: str, values: Row, types: TypeNames, meaning: object) -> Found | None:
         """The known plan for these parameters, if there is one. It may only run in a transaction in which it `holds`.
@@ -68,7 +82,7 @@ class Plans:
         if (plan := self._known.get((sql, meaning))) is None:
             if (general := self._engine.general_of(sql)) is None or len(values) != general.given:
                 return None
-            if (plan := self._known.get((general.text, meaning))) is None or plan.prepared.needs_literals:
+            if (plan := self._known.get((general.text, meaning))) is None or not plan.prepared.suits(general):
                 return None
             values, types = general.all_values(values), general.all_types(types)
         return (plan, values, general) if plan.prepared.accepts(values, types) else None
@@ -98,7 +112,9 @@ class Plans:
         if (general := parsed.general and engine.general_of(parsed.text)) is None:  # It may just have lost it.
             self._keep(parsed.text, meaning, prepared, transaction)
         elif len(values) == general.given:
-            self._known.pop((parsed.text, meaning), None)
+            self._known.discard((parsed.text, meaning))
+            if general.guessed_from == parsed.text:  # Its literals may never differ, and then this way is shorter.
+                self._keep(parsed.text, meaning, prepared, transaction)
             with suppress(SqlError):  # The text has a plan of its own then.
                 all_values, all_types = general.all_values(values), general.all_types(types)
                 shared = engine.prepare(engine.parse(general.text), transaction, all_values, all_types)
@@ -108,15 +124,10 @@ class Plans:
     def _keep(self, sql: str, meaning: object, prepared: PreparedStatement, transaction: Transaction) -> None:
         known, database = self._known, transaction.database
         plan = Plan(prepared, database, self._engine.catalog(transaction).version, prepared.records(database))
-        before = known.pop((sql, meaning), None)
-        if before is None or before.catalog != plan.catalog:  # Plans can refer to their catalog, and so keep megabytes.
-            for key in [
-                key for key, each in known.items() if each.database == database and each.catalog < plan.catalog
-            ]:
-                del known[key]
-        if len(known) >= self._engine.plan_cache_entries:
-            del known[next(iter(known))]
-        known[sql, meaning] = plan
+        if plan.catalog > self._catalogs.get(database, 0):  # Plans can refer to their catalog, and so keep megabytes.
+            self._catalogs[database] = plan.catalog
+            known.remove(lambda _, each: each.database == database)
+        known.put((sql, meaning), len(sql), plan)
 
 
 def _is_shared(transaction: Transaction) -> bool:

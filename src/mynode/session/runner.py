@@ -63,7 +63,7 @@ from mynode.session.attempts import NeedsSessionError, settings_for_attempts
 from mynode.session.cursors import query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
-from mynode.session.plans import Plans
+from mynode.session.plans import KnownPlans, Plans
 from mynode.session.settings import DATABASE, shown_columns
 from mynode.session.steps import SNAPSHOT, Steps, WriteResult, decode_result, encode_result, open_view
 from mynode.session.system_settings import alter_system
@@ -379,7 +379,7 @@ class Runner:
         runner, today = copy(self), self.transaction(newest, record_reads=False)
         if newest.newest_exceeds(CATALOG, CATALOG_END, past.version) or self._engine.catalog(today).has_row_security:
             runner._engine = policies.PastEngine(self._engine, self.transaction(past), today)
-            runner._plans = Plans(runner._engine, {})
+            runner._plans = Plans(runner._engine, KnownPlans())
         return runner
 
     def _with_past(

@@ -12,7 +12,7 @@ The names of savepoints are replaced too, since frameworks invent a new one each
 from __future__ import annotations
 
 import re
-from collections import defaultdict
+from collections import OrderedDict, defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -21,9 +21,9 @@ from math import inf
 from typing import Final, TypeAlias
 lazy import hashlib
 
-from mynode.base.limits import LONG_TEXT_CHARS
+from mynode.base.caches import Cache
+from mynode.base.limits import LONG_TEXT_CHARS, LONG_TEXTS_CHARS
 from mynode.base.measures import KINDS, Measures
-from mynode.base.recently_used import RecentlyUsed
 from mynode.sql.syntax.masking import without_literals
 from mynode.sql.syntax.shapes import shape_of
 from mynode.values.types import Row
@@ -87,19 +87,25 @@ class Statistics:
         self.measures = measures
         self.started = self.statements_since = measures.started
         self._transactions: defaultdict[str, _Transactions] = defaultdict(partial(_Transactions, self.started))
-        self._known: RecentlyUsed[str, StatementCounts] = RecentlyUsed(STATEMENTS_KEPT)
+        self._known: OrderedDict[str, StatementCounts] = OrderedDict()
+        self._chars = 0
+        self._texts: Cache[str, str] = Cache(2)
+        """The text under which a statement counts, by its `_key_of`."""
 
     def counts_of(self, sql: str) -> StatementCounts:
         """The counts for this statement and similar ones."""
-        found = self._known.get(sql)
-        if found is None:
-            found = self._known.get(key := _key_of(sql))
-            if found is None:
-                text = key if _SAVEPOINT.fullmatch(sql) else without_literals(sql)
-                word = text.partition(" ")[0][:_WORD_CHARS].lower()
-                found = self._known.get(text) or StatementCounts(text, word, word if word in KINDS else "other")
-                for name in {key, text}:
-                    self._known.put(name, len(name), found)
+        known = self._known
+        if (text := self._texts.get(sql)) is None and (text := self._texts.get(key := _key_of(sql))) is None:
+            text = key if _SAVEPOINT.fullmatch(sql) else without_literals(sql)
+            self._texts.put(key, len(key), text)
+        if (found := known.get(text)) is not None:
+            known.move_to_end(text)
+            return found
+        word = text.partition(" ")[0][:_WORD_CHARS].lower()
+        found = known[text] = StatementCounts(text, word, word if word in KINDS else "other")
+        self._chars += len(text)
+        while len(known) > STATEMENTS_KEPT or self._chars > LONG_TEXTS_CHARS:
+            self._chars -= len(known.popitem(last=False)[0])
         return found
 
     def add(
@@ -133,7 +139,7 @@ class Statistics:
 
     def all(self) -> list[StatementCounts]:
         """The counts of all statements."""
-        return list({id(counts): counts for counts in self._known.entries()}.values())
+        return list(self._known.values())
 
     def statements(self) -> list[tuple[RunBy, int, str, Row]]:
         """See `NodeStatistics`."""

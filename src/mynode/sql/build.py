@@ -50,6 +50,16 @@ class StatementBuilder:
         """After `statement`: whether the plan calls the user's functions or fires triggers."""
         return self._lowering.uses_routines
 
+    @property
+    def reads_much(self) -> bool:
+        """After `statement`: see `Lowering`."""
+        return self._lowering.reads_much
+
+    @property
+    def operators(self) -> int:
+        """After `statement`: about how many the plan has."""
+        return self._lowering.operators
+
     def statement(self, node: plan.Plan) -> Execute:
         """The function that executes the statement."""
         if isinstance(node, (plan.DataPlan, plan.SchemaPlan)):

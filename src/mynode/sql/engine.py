@@ -29,16 +29,14 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager, suppress
-from dataclasses import replace
 from typing import Final, TypeAlias
 
 from msgspec.structs import replace as changed
 
+from mynode.base.caches import Cache
 from mynode.base.errors import InvariantViolation
 from mynode.base.invariant import unreachable
-from mynode.base.limits import PLAN_CACHE_ENTRIES
 from mynode.base.pausing import pause_if_due
-from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, WrongObjectTypeError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -71,6 +69,7 @@ from mynode.sql.execution.context import ExecutionContext as ExecutionContext
 from mynode.sql.execution.deferral import Deferral as Deferral
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.optimizer.rewriting import Rule
+from mynode.sql.parsed import TREE_BYTES_PER_CHAR
 from mynode.sql.parsed import ParsedStatement as ParsedStatement
 from mynode.sql.parsed import parsed_from as parsed_from
 from mynode.sql.plan.result import ColumnInfo, Notice
@@ -95,7 +94,7 @@ _PreparedKey: TypeAlias = tuple[_Meaning, Signature]
 _LastSignature: TypeAlias = "tuple[Signature, signatures.Leeway | None]"
 
 _FORGOTTEN_AT_ONCE: Final = 16
-"""Searching all plans for those of old catalogs takes half a millisecond."""
+"""Searching all plans for those of old catalogs takes half a millisecond for each thousand."""
 
 
 class SqlEngine:
@@ -104,7 +103,6 @@ class SqlEngine:
     Not thread-safe, but other calls may run while one is paused (`base.pausing`).
 
     Args:
-        plan_cache_entries: how many syntax trees and plans it keeps.
         counts_rows: whether the optimizer counts the rows of tables that have no statistics.
         without_rule: a rule of the optimizer to leave out, for tests.
 
@@ -113,21 +111,14 @@ class SqlEngine:
         planning: the plans that are being made, also for routines.
     """
 
-    def __init__(
-        self,
-        plan_cache_entries: int = PLAN_CACHE_ENTRIES,
-        *,
-        counts_rows: bool = True,
-        without_rule: Rule | None = None,
-    ) -> None:
-        self.plan_cache_entries = plan_cache_entries
+    def __init__(self, *, counts_rows: bool = True, without_rule: Rule | None = None) -> None:
         self._counts_rows = counts_rows
         self._without_rule = without_rule
-        self._parsed: RecentlyUsed[str, ParsedStatement] = RecentlyUsed(plan_cache_entries)
-        self._prepared: RecentlyUsed[_PreparedKey, PreparedStatement] = RecentlyUsed(plan_cache_entries)
-        self._planned: RecentlyUsed[_PlannedKey, Planned] = RecentlyUsed(plan_cache_entries)
-        self._shapes = KnownShapes(plan_cache_entries)
-        self._signatures: RecentlyUsed[_Meaning, _LastSignature] = RecentlyUsed(plan_cache_entries)
+        self._parsed: Cache[str, ParsedStatement] = Cache(TREE_BYTES_PER_CHAR)
+        self._prepared: Cache[_PreparedKey, PreparedStatement] = Cache(4)
+        self._planned: Cache[_PlannedKey, Planned] = Cache()
+        self._shapes = KnownShapes()
+        self._signatures: Cache[_Meaning, _LastSignature] = Cache()
         """The last one for which a statement was prepared. Its leeway is found when another one comes."""
         self.planning = SingleFlight()
         self._catalogs: dict[DatabaseId, KnownCatalogs] = {}
@@ -144,9 +135,9 @@ class SqlEngine:
                 return changed(statement, text=text, general=fitting)  # Keeping each such text would displace others.
             if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
-            if (parsed := self._parse_as_general(text)) is None:
-                parsed = _parse(text)
-                self._shapes.add(text)
+            if (parsed := self._parse_as_general(text, self._shapes.widen(text))) is None:
+                exact = _parse(text)
+                parsed = self._parse_as_general(text, self._shapes.add(text, exact.ast)) or exact
             self._parsed.put(text, len(text), parsed)
         return parsed
 
@@ -155,9 +146,9 @@ class SqlEngine:
         parsed = self._parsed.get(text)
         return self._shapes.general_of(text) if parsed is None else parsed.general
 
-    def _parse_as_general(self, text: str) -> ParsedStatement | None:
-        """Parse the text with its literals as parameters. None if its shape is new or has no such general form."""
-        if (general := self._shapes.widen(text)) is None:
+    def _parse_as_general(self, text: str, general: General | None) -> ParsedStatement | None:
+        """Parse the text with its literals as parameters. None if it has no such general form."""
+        if general is None:
             return None
         pause_if_due()
         try:
@@ -165,7 +156,7 @@ class SqlEngine:
         except SqlError:
             self._shapes.narrow(text)
             return None
-        return replace(statement, text=text, general=general)
+        return changed(statement, text=text, general=general)
 
     def prepare(
         self,
@@ -256,7 +247,7 @@ class SqlEngine:
     ) -> PreparedStatement | None:
         """Prepare the general statement with these literals.
 
-        None if the exact text needs its own plan, either for its literals (`needs_literals`) or to report its error.
+        None if the exact text needs its own plan, either for its literals (`suits`) or to report its error.
         """
         if len(parameters) != general.given:
             return None
@@ -264,7 +255,9 @@ class SqlEngine:
             values, types = general.all_values(parameters), general.all_types(declared)
             prepared = self.prepare(self.parse(general.text), source, values, types)
             pause_if_due()
-            return None if prepared.needs_literals else prepared.completed_by(general, values, declared)
+            if not prepared.suits(general):
+                return None
+            return prepared.completed_by(general, values, declared, checks_all=True)
         except SqlError:
             return None
 
@@ -407,7 +400,7 @@ class SqlEngine:
     def _forget(self, old: Catalog) -> None:
         """Free what only this catalog needs. Its plans and its objects can refer to it, and so keep megabytes."""
         for key, each in list(old.derived.items()):
-            if isinstance(each, (CatalogObjects, RecentlyUsed, TableRows)):  # Cycles would wait for a full collection.
+            if isinstance(each, (CatalogObjects, Cache, TableRows)):  # Cycles would wait for a full collection.
                 del old.derived[key]
         gone = self._forgotten
         gone.add((old.basis, old.version))

@@ -14,6 +14,8 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.ast import SessionControl, TransactionControl
 from mynode.sql.syntax.similar import General
 
+TREE_BYTES_PER_CHAR: Final = 16
+"""Measured: the memory of a syntax tree."""
 _READ_ONLY: Final = (
     ast.Query,
     ast.Explain,

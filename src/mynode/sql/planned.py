@@ -9,8 +9,9 @@ from functools import cache, lru_cache, partial
 from types import SimpleNamespace
 from typing import Final, get_args
 
+from mynode.base.caches import Charge
 from mynode.base.frozen import Frozen
-from mynode.base.limits import ROWS_PER_BATCH
+from mynode.base.limits import ROWS_PER_BATCH, SHORT_QUERY_CHARS
 from mynode.base.once import once
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import StatementTooComplexError, UndefinedColumnError
@@ -105,6 +106,7 @@ class Planned(Frozen):
             Also the keys of relations that it looked for in vain.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
         needs_literals: whether literals instead of the parameters could give a better plan, or another result.
+        reads_much: whether a run can take longer than planning, so that a plan for each text could be worth it.
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `Builder`.
         as_values, copies_at_end, is_pure, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
@@ -114,6 +116,7 @@ class Planned(Frozen):
         column_types: the types of `columns`, as a routine sees them: with domains and modifiers.
         needs_types: whether a run must call `use_types`. Partition keys and the expressions of indexes are bound when
             they are first needed, and that can be in another task than the one that has made the plan.
+        charge: its memory.
     """
 
     columns: tuple[ColumnInfo, ...]
@@ -122,6 +125,7 @@ class Planned(Frozen):
     expanded: tuple[tuple[bytes, bytes | None], ...]
     assumptions: Assumptions
     needs_literals: bool
+    reads_much: bool
     needs: Needs
     execute: Execute
     export: Callable[[], Callable[[ExecutionContext], Export | None] | None]
@@ -137,9 +141,10 @@ class Planned(Frozen):
     reliance: Reliance
     column_types: tuple[SqlType, ...]
     as_values: Callable[[Row], Row] | None
-    literal_checks: Callable[[bool], tuple[literal_casts.Check, ...]]
+    literal_checks: Callable[[bool | None], tuple[literal_casts.Check, ...]]
     needs_types: bool
     runs_in_portions: bool
+    charge: Charge
 
 
 def plan_statement(
@@ -182,8 +187,10 @@ def plan_statement(
         )
         builder = new_builder()
         compile_again = partial(_variant, without_rule, new_builder, tables, session_context())
-        variants = Variants(compile_again, has_parameters=bool(parameters.count))
-        execute = variants.around(builder.statement(node), bound, knowledge)
+        execute = builder.statement(node)
+        size_bytes = _size_bytes(text, tables, builder)
+        variants = Variants(compile_again, size_bytes, has_parameters=bool(parameters.count))
+        execute = variants.around(execute, bound, knowledge)
         if parts := cursor_parts(bound.input) if isinstance(bound, plan.Select) else None:
             build_source = partial(variants.compiled, knowledge=knowledge)
             execute = suspended.in_portions(execute, parts, _plan_columns(node), build_source)
@@ -250,6 +257,7 @@ def plan_statement(
         ),
         assumptions,
         needs_literals,
+        builder.reads_much or any(table.partitioning for table in tables.used.values()),
         needs,
         execute,
         export=once(partial(builder.export, node)),
@@ -270,7 +278,15 @@ def plan_statement(
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=has_own_names or catalog.has_partitions or has_expressions or not isinstance(node, plan.DataPlan),
         runs_in_portions=parts is not None,
+        charge=Charge(size_bytes),
     )
+
+
+def _size_bytes(text: str, tables: TableNames, builder: Builder) -> int:
+    """About how much memory a plan takes. The factors were fitted to ORMs' statements and to reports."""
+    columns = sum([len(table.columns) for table in tables.used.values()])
+    chars = min(len(text), SHORT_QUERY_CHARS) + sum([len(view.query) // 8 for view in tables.used_views.values()])
+    return 9_000 * (1 + len(tables.locked)) + 3_000 * builder.operators + 300 * columns + 15 * chars
 
 
 def _need_schemas_of_types(parsed: ParsedStatement, tables: TableNames, searched: Iterable[RelationKey]) -> None:
@@ -310,7 +326,7 @@ def _copy_all(builder: Builder, node: plan.Plan, wrap: Callable[[Execute], Execu
     return execute
 
 
-def _no_checks(_has_written: bool) -> tuple[literal_casts.Check, ...]:
+def _no_checks(_has_written: bool | None) -> tuple[literal_casts.Check, ...]:
     return ()
 
 

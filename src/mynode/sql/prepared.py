@@ -47,7 +47,6 @@ class PreparedStatement:
         literal_checks: `literal_casts.checks`, for parameters that stand for literals.
         needs: the privileges that it needs.
         assumptions: the row counts and statistics for which the optimizer chose the plan.
-        needs_literals: whether literals instead of the parameters could give a better plan, or another result.
         reaches_further: whether it finds more tables while it runs: partitions, or those that its routines read.
         reliance: see `Planned`.
         runs_in_portions: whether it is a query whose locks and effects can wait for FETCH; see `suspended`.
@@ -58,6 +57,7 @@ class PreparedStatement:
     """
 
     __slots__ = (
+        "_charge",
         "_convert",
         "_copy_all",
         "_engine",
@@ -66,8 +66,10 @@ class PreparedStatement:
         "_export",
         "_insert_all",
         "_intents",
+        "_needs_literals",
         "_needs_types",
         "_parameter_types",
+        "_reads_much",
         "_tables",
         "_text_types",
         "as_values",
@@ -81,7 +83,6 @@ class PreparedStatement:
         "literal_checks",
         "may_only_read",
         "needs",
-        "needs_literals",
         "reaches_further",
         "reliance",
         "runs_in_portions",
@@ -101,10 +102,11 @@ class PreparedStatement:
         self.is_pure = planned.is_pure
         self.needs, self.runs_in_portions = planned.needs, planned.runs_in_portions
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
-        self.needs_literals, self.literal_checks = planned.needs_literals, planned.literal_checks
+        self._needs_literals, self._reads_much = planned.needs_literals, planned.reads_much
+        self.literal_checks = planned.literal_checks
         self.table_ids = frozenset([rows.table.id for rows in planned.tables])
         self.reaches_further = self.uses_routines or any(rows.table.partitioning for rows in planned.tables)
-        self._tables = planned.tables
+        self._tables, self._charge = planned.tables, planned.charge
         self._intents, self.uses = planned.intents, planned.uses
         self._expanded = planned.expanded
         self._convert = convert
@@ -120,14 +122,20 @@ class PreparedStatement:
         own, signature = (python_types(values, str), declared), self.signature
         return own == signature or (self.leeway is not None and self.leeway.shared(values, own, signature) == signature)
 
-    def completed_by(self, general: General, values: Row, declared: tuple[str | None, ...]) -> PreparedStatement:
+    def suits(self, general: General) -> bool:
+        """Whether this plan of the general statement shall run, instead of one for the exact text."""
+        return not (self._needs_literals or (self._reads_much and general.guessed_from))
+
+    def completed_by(
+        self, general: General, values: Row, declared: tuple[str | None, ...], *, checks_all: bool = False
+    ) -> PreparedStatement:
         """The general statement as one that takes only the client's parameters. `values` are those of all.
 
-        Raises an `SqlError` if the values do not fit.
+        Raises an `SqlError` if the values do not fit. Without `checks_all`, some such errors come only in its run.
         """
         convert = self._convert
         converted = convert(values)
-        for check in self.literal_checks(False):
+        for check in self.literal_checks(None if checks_all else False):
             check(converted)
         completed = copy(self)
         completed._convert = lambda own: convert(general.all_values(own))

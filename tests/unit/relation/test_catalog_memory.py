@@ -6,7 +6,7 @@ from random import Random
 
 import pytest
 
-from mynode.base.limits import KEPT_CATALOGS
+from mynode.base.caches import BUDGET
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation import catalog as catalog_module
@@ -129,7 +129,7 @@ def test_transactions_that_change_the_schema_keep_their_plans(monkeypatch) -> No
 
 def test_many_small_databases_keep_their_catalogs(monkeypatch) -> None:
     database = SessionDatabase()
-    sessions = [database.session() for _ in range(2 * KEPT_CATALOGS)]
+    sessions = [database.session() for _ in range(32)]
     for number, session in enumerate(sessions):
         for sql in (f"CREATE DATABASE d{number}", f"SET database = d{number}", "CREATE TABLE t ()"):
             session.execute(sql)
@@ -140,10 +140,10 @@ def test_many_small_databases_keep_their_catalogs(monkeypatch) -> None:
 
 def test_a_displaced_catalog_does_not_leave_its_rows_to_the_garbage_collector(monkeypatch) -> None:
     """They form a cycle with it, and a node hardly ever looks for cycles among old objects."""
-    monkeypatch.setattr(known_catalog, "KEPT_RELATIONS", 0)
+    monkeypatch.setattr(known_catalog, "_RELATION_BYTES", BUDGET.limit_bytes // 300)
     database = SessionDatabase()
     session, catalogs = database.session(), []
-    for number in range(KEPT_CATALOGS + 2):
+    for number in range(4):
         for sql in (f"CREATE DATABASE d{number}", f"SET database = d{number}", "TABLE pg_class"):
             session.execute(sql)
         transaction = Transaction(database.machine.view())

@@ -5,10 +5,9 @@ from types import FunctionType
 
 import pytest
 
+from mynode.base import caches
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.sql.engine import SqlEngine
-from tests.support import sql_sessions
 from tests.support.examples import IS_SOAK
 from tests.support.sql_sessions import SessionDatabase
 
@@ -16,8 +15,9 @@ RUNS = 60 if IS_SOAK else 24
 
 
 @pytest.fixture
-def session(monkeypatch):
-    monkeypatch.setattr(sql_sessions, "SqlEngine", lambda: SqlEngine(1))
+def session(monkeypatch, small_budget):
+    small_budget.limit_bytes = 0
+    monkeypatch.setattr(caches, "_FEWEST_ENTRIES", 0)
     session = SessionDatabase().session()
     session.execute("CREATE TYPE mood AS ENUM ('ok')")
     session.execute("CREATE TABLE t (id integer PRIMARY KEY, m mood)")

@@ -11,7 +11,7 @@ from time import thread_time
 import pytest
 
 from mynode.base.errors import InvariantViolation, QueryMemoryError
-from mynode.base.limits import PLAN_CACHE_CHARS, ROWS_PER_BATCH
+from mynode.base.limits import LONG_TEXTS_CHARS, ROWS_PER_BATCH
 from mynode.base.pausing import counted_turns, paced
 from mynode.base.sql_errors import (
     ParameterCountError,
@@ -25,6 +25,7 @@ from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import CATALOG_END, row_prefix, table_record_key
+from mynode.sql import engine as engine_module
 from mynode.sql import planned
 from mynode.sql.engine import ExecutionContext, PreparedStatement, SqlEngine
 from mynode.sql.plan.result import ColumnInfo
@@ -66,17 +67,15 @@ def test_a_text_is_parsed_once() -> None:
 def test_what_is_kept_is_bounded_by_the_length_of_the_texts() -> None:
     engine = SqlEngine()
     short = engine.parse("SELECT 1")
-    texts = [f"SELECT '{number:{PLAN_CACHE_CHARS // 8}}'" for number in range(8)]
+    texts = [f"SELECT '{number:{LONG_TEXTS_CHARS // 8}}'" for number in range(8)]
     for text in texts[:7]:
         engine.parse(text)
     assert engine.parse("SELECT 1") is short
-    parsed = engine.parse(texts[1])
+    first, second = map(engine.parse, texts[:2])
     engine.parse(texts[7])
     assert engine.parse("SELECT 1") is short
-    assert engine.parse(texts[1]) is parsed
-    again = engine.parse(texts[0])
-    assert engine.parse(texts[0]) is again
-    assert engine.parse(texts[2]) is not engine.parse(texts[3])
+    assert engine.parse(texts[1]) is second
+    assert engine.parse(texts[0]) is not first
 
 
 def test_two_may_work_on_the_same_text_at_once(database: SqlDatabase) -> None:
@@ -136,14 +135,17 @@ def test_a_transaction_sees_the_tables_it_made_and_nobody_else_does(database: Sq
         database.run(transaction, "SELECT a FROM u")
 
 
-def test_caches_are_bounded() -> None:
-    database = SqlDatabase()
-    database.engine = SqlEngine(plan_cache_entries=2)
-    dropped, kept = database.engine.parse("SELECT false"), database.engine.parse("SELECT true")
-    for number in range(10):
-        assert database.rows(f"SELECT {number} AS c{number}") == [(number,)]
-        assert database.engine.parse("SELECT true") is kept
-    assert database.engine.parse("SELECT false") is not dropped
+def test_plans_stay_within_the_budget_and_most_of_a_longer_cycle_are_found(small_budget, monkeypatch) -> None:
+    database, planned, plan = SqlDatabase(), [], engine_module.plan_statement
+    monkeypatch.setattr(engine_module, "plan_statement", lambda *a, **k: planned.append(None) or plan(*a, **k))
+    kept = database.engine.parse("SELECT true")
+    for _ in range(3):
+        planned.clear()
+        for number in range(100):
+            assert database.rows(f"SELECT {number} AS c{number}") == [(number,)]
+            assert database.engine.parse("SELECT true") is kept
+            assert small_budget.kept_bytes < 1.05 * small_budget.limit_bytes
+    assert 0 < len(planned) < 70
 
 
 # --- read sets --------------------------------------------------------------------------------------------------------

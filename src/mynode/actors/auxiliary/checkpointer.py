@@ -393,7 +393,7 @@ class CheckpointerActor:
         return True
 
     def _open_installed(self) -> tuple[PageEngine, Machine]:
-        engine = PageEngine.open(self._disk, cache_bytes=self._engine.cache_bytes)
+        engine = PageEngine.open(self._disk, cache_bytes=self._engine.cache.limit_bytes)
         return engine, Machine(engine)
 
 

@@ -135,7 +135,7 @@ class Scheduler:
         limit_bytes: how much memory the process may use.
         memory: measures the process; None if that is not possible, and then there is no limit.
         is_busy: whether new statements must wait for a turn.
-        drop_caches: frees what can be read again.
+        drop_caches: frees what can be read again, and returns whether another call can free more.
 
     Invariants: while any statement waits, another one has the turn. `_away` holds the seats that use a lot of memory
     and wait for something other than a turn.
@@ -146,7 +146,7 @@ class Scheduler:
         limit_bytes: int = maxsize,
         memory: ProcessMemory | None = None,
         is_busy: Callable[[], bool] = lambda: False,
-        drop_caches: Callable[[], None] = lambda: None,
+        drop_caches: Callable[[], bool] = lambda: False,
     ) -> None:
         self.is_busy = is_busy
         self._drop_caches = drop_caches
@@ -253,10 +253,13 @@ class Scheduler:
         leap_bytes = self._taken_bytes - before_bytes if before_bytes else 0
         needed_bytes = self._taken_bytes + (LEAPS_AHEAD * leap_bytes if leap_bytes >= LEAP_BYTES else 0)
         if needed_bytes >= self._limit_bytes and trio.current_time() - self._tidied_s > TIDY_INTERVAL_S:
-            self._tidied_s = trio.current_time()
-            self._drop_caches()
+            has_more = self._drop_caches()
             self._memory.tidy()
             self._taken_bytes = self._memory.taken_bytes()
+            if has_more:
+                self._level_bytes = self._taken_bytes
+            else:
+                self._tidied_s, self._level_bytes = trio.current_time(), 0
         if self._taken_bytes < self._limit_bytes:
             self._level_bytes = 0
 

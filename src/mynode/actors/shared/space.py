@@ -40,7 +40,6 @@ from mynode.base.ids import LogIndex, NodeId
 from mynode.base.limits import COLLECT_STEP_LEAVES, KIB, MAX_RESERVE_BYTES, MIB, MIN_LOG_MARGIN_BYTES
 from mynode.base.log import Log
 from mynode.machine.demands import MOST_COPIED_BYTES, Demand, Purpose, copied_bytes, unfolded_bytes
-from mynode.mvcc.stretches import COLUMN_CACHE
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import PAGE_BYTES
 
@@ -425,11 +424,6 @@ class DiskSpace:
             self._is_left_behind = words is not None
             if is_changed:
                 self._woken.set()
-
-    def drop_cache(self) -> None:
-        """See `PageEngine.drop_cache`. Only this object knows the engine after a snapshot has replaced it."""
-        self.engine.drop_cache()
-        COLUMN_CACHE.clear()
 
     # --- for the checkpointer -----------------------------------------------------------------------------------------
 

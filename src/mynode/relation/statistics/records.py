@@ -21,9 +21,9 @@ from typing import Any, Final, TypeAlias
 
 from msgspec.structs import astuple
 
+from mynode.base.caches import Cache
 from mynode.base.frozen import Frozen
-from mynode.base.limits import KEPT_STATISTICS, MAX_INDEX_COLUMNS
-from mynode.base.recently_used import RecentlyUsed
+from mynode.base.limits import MAX_INDEX_COLUMNS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ABOVE, index_prefix
@@ -190,7 +190,7 @@ def is_about(records: float, other: float) -> bool:
     return max(records, other) <= max(min(records, other), FEWEST_RECORDS) * _OUTGROWN
 
 
-_KEPT: Final = RecentlyUsed[bytes, TableStatistics](KEPT_STATISTICS)
+_KEPT: Final = Cache[bytes, TableStatistics](8)
 """By the record of their summary."""
 
 

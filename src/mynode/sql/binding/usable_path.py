@@ -5,8 +5,7 @@ The path is part of the key of every plan, so roles that may use the same schema
 
 from __future__ import annotations
 
-from mynode.base.limits import PLAN_CACHE_ENTRIES
-from mynode.base.recently_used import RecentlyUsed
+from mynode.base.caches import Cache
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import INTERNAL, SearchPath, for_role, is_temporary, search_path, use_search_path, written_as
 from mynode.relation.roles import FIRST_IDENTITY, USAGE, identity
@@ -17,9 +16,9 @@ def use_usable_path(catalog: Catalog) -> None:
     """Narrow the search path of this task. `for_role` widens it again, and so does a later call after a GRANT."""
     if (who := identity()) is FIRST_IDENTITY:
         return
-    known: RecentlyUsed[tuple[str, SearchPath], SearchPath] | None = catalog.derived.get(use_usable_path)
+    known: Cache[tuple[str, SearchPath], SearchPath] | None = catalog.derived.get(use_usable_path)
     if known is None:
-        known = catalog.derived[use_usable_path] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+        known = catalog.derived[use_usable_path] = Cache()
     key = who.role, written_as(search_path())
     if (path := known.get(key)) is None:
         known.put(key, 0, path := for_role(key[1], who.role, _closed(catalog, *key)))

@@ -24,14 +24,15 @@ Check: TypeAlias = Callable[[Row], Value]
 """Takes the converted parameters. Raises the `SqlError` of a cast."""
 
 
-def checks(casts: Iterable[Call], node: plan.Plan, has_written: bool) -> tuple[Check, ...]:
+def checks(casts: Iterable[Call], node: plan.Plan, has_written: bool | None) -> tuple[Check, ...]:
     """A check for each cast of parameters that can fail, unless the plan computes it anyway.
 
     Args:
         has_written: whether the statement has run and written a row, so that an UPDATE has computed its values.
+            With None, all casts are checked, so that any error gets its position.
     """
     computed: Iterable[Expression] = ()
-    if isinstance(node, plan.Insert) and isinstance(node.input, plan.ValueRows):
+    if has_written is not None and isinstance(node, plan.Insert) and isinstance(node.input, plan.ValueRows):
         computed = chain.from_iterable(node.input.rows)
     elif has_written and isinstance(node, plan.Update) and isinstance(node.input, plan.Project):
         computed = node.input.values

@@ -20,11 +20,11 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
-from functools import lru_cache
 from itertools import count
 from types import CodeType
 from typing import Any, Final, assert_never
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_COMPILED_CHARS
@@ -125,6 +125,16 @@ class _LookUp(Frozen):
 
 
 _CALLED: Final = (canonical, first_branch, in_list, is_distinct, large, nan_last)
+_GLOBALS: Final[dict[str, Any]] = {
+    "out_of_range": out_of_range,
+    "LongKey": LongKey,
+    "defaultdict": defaultdict,
+    "partial_sum": partial_sum,
+    "pause_if_due": pause_if_due,
+    "with_pauses": with_pauses,
+    "no_branch": NO_BRANCH,
+    **{function.__name__: function for function in _CALLED},
+}
 
 
 def _is_short(text: Expression) -> bool:
@@ -148,16 +158,7 @@ class PythonSource:
         self._names = {column.id: f"r[{ordinal}]" for ordinal, column in enumerate(columns)}
         self._names.update((column.id, f"o[{ordinal}]") for ordinal, column in enumerate(partners))
         self._rows = (*(("r",) if columns else ()), *(("o",) if partners else ()))
-        self._globals: dict[str, Any] = {
-            "out_of_range": out_of_range,
-            "LongKey": LongKey,
-            "defaultdict": defaultdict,
-            "partial_sum": partial_sum,
-            "pause_if_due": pause_if_due,
-            "with_pauses": with_pauses,
-            "no_branch": NO_BRANCH,
-            **{function.__name__: function for function in _CALLED},
-        }
+        self._globals = dict(_GLOBALS)
         self._numbers = count(1)
         self._depth = self._conditions = 0
         self._takes_long = False
@@ -562,7 +563,7 @@ def _code(source: str) -> CodeType:
     return compile(source, "<compiled SQL>", "exec")
 
 
-@lru_cache(512)
+@cached(4, len)
 def _kept_code(source: str) -> bytes:
     """Many plans need the same short functions. Each gets a copy, because Python adapts code to its globals."""
     return marshal.dumps(_code(source))

@@ -71,11 +71,14 @@ class Lowering:
         copied: the row of VALUES that stands for the rows of a COPY.
         keeps_rows: so far, an operator may keep rows from one run to the next.
         is_deep: so far, a query has so many operators that they may exceed Python's recursion limit.
+        reads_much: so far, a query may read so many rows that vectors are considered.
+        operators: how many there are so far.
     """
 
     def __init__(self, *, uses_routines: bool = False, calls_writers: bool = False) -> None:
         self.uses_routines, self.calls_writers = uses_routines, calls_writers
-        self.is_interleaved = self.keeps_rows = self.is_deep = False
+        self.is_interleaved = self.keeps_rows = self.is_deep = self.reads_much = False
+        self.operators = 0
         self.copied: plan.ValueRows | None = None
         self._budgets: dict[int, physical.RowBudget] = {}
         """For a `plan.Adaptive` and the scans that count against its budget, by `id()`."""
@@ -96,6 +99,8 @@ class Lowering:
                     self._budgets.update(dict.fromkeys(counting, physical.RowBudget(node.budget, is_wide)))
             ends.append(len(waiting))
         self.is_deep |= len(waiting) > _MANY_OPERATORS
+        self.reads_much |= has_vectors
+        self.operators += len(waiting)
         for at in reversed(range(len(waiting))):
             if at not in lowered:
                 lowered[at] = self.node(*waiting[at], [lowered[each] for each in range(ends[at], ends[at + 1])])

@@ -9,11 +9,11 @@ from functools import partial
 from itertools import repeat
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import Cache
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KEPT_CONVERTERS, PLAN_CACHE_ENTRIES
+from mynode.base.limits import KEPT_CONVERTERS
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.recently_used import RecentlyUsed
 from mynode.base.sql_errors import (
     DatatypeMismatchError,
     FeatureNotSupportedError,
@@ -212,11 +212,11 @@ class DataType:
         return in_domain(converted, self.domain, ids, check_condition)
 
 
-def plans_of(catalog: Catalog) -> RecentlyUsed[object, Any]:
+def plans_of(catalog: Catalog) -> Cache[object, Any]:
     """What has been planned for the routines of this catalog."""
-    plans: RecentlyUsed[object, Any] | None = catalog.derived.get(plans_of)
+    plans: Cache[object, Any] | None = catalog.derived.get(plans_of)
     if plans is None:
-        plans = catalog.derived[plans_of] = RecentlyUsed(PLAN_CACHE_ENTRIES)
+        plans = catalog.derived[plans_of] = Cache(16)
     return plans
 
 

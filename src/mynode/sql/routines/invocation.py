@@ -5,10 +5,10 @@ from __future__ import annotations
 import sys
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
-from functools import lru_cache
 from itertools import chain
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_CALL_DEPTH
 from mynode.base.pausing import pause_if_due
@@ -41,7 +41,6 @@ from mynode.values.records import Record
 from mynode.values.sizes import estimated_bytes
 from mynode.values.types import RECORD, TEXT, VOID, Row, SqlType, Value
 
-_KEPT_BODIES: Final = 256
 _SHALLOW: Final = 12
 """Python's usual recursion limit is enough for this many nested calls."""
 _DEEP_LIMIT: Final = 8_000
@@ -271,7 +270,7 @@ def _fits(given: SqlType, wanted: SqlType) -> bool:
     return given.base in (wanted, TEXT) or find_cast(given.base, wanted, CastLevel.ASSIGNMENT) is not None
 
 
-@lru_cache(_KEPT_BODIES)
+@cached(100, lambda routine: len(routine.code))
 def body_of(routine: Routine) -> CompiledBody | Sequence[Sql]:
     """The parsed or compiled body. Raises `SqlSyntaxError`."""
     if routine.language == "plpgsql":

@@ -2,27 +2,35 @@
 
 from __future__ import annotations
 
+from typing import Literal, TypeAlias
+
+from mynode.base.caches import Cache
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import pause_if_due
-from mynode.base.recently_used import RecentlyUsed
+from mynode.sql.syntax import ast
 from mynode.sql.syntax.shapes import Shape, shape_of
-from mynode.sql.syntax.similar import General, Opening, general_of, narrowed, opening_of, widened
+from mynode.sql.syntax.similar import General, Opening, general_of, guessed, narrowed, opening_of, widened
+
+_Known: TypeAlias = str | Opening | Literal[False]
+"""The first text of a shape, until another one needs an opening. False if the shape has no general statement."""
 
 
 class KnownShapes:
-    """The most recently used shapes, up to this number."""
+    """The recently used shapes."""
 
     __slots__ = ("_known",)
 
-    def __init__(self, size: int) -> None:
-        self._known: RecentlyUsed[str, str | Opening | None] = RecentlyUsed(size)
-        """By the key of a shape: its first text, until a second one comes. None if it has no general statement."""
+    def __init__(self) -> None:
+        self._known: Cache[str, _Known] = Cache(4)
 
-    def add(self, text: str) -> None:
-        """Note a text without syntax errors."""
-        shape, _ = self._find(text)
-        if shape is not None and shape.key not in self._known:
-            self._known.put(shape.key, len(text), text)
+    def add(self, text: str, tree: ast.Statement) -> General | None:
+        """Note a text without syntax errors. If its shape is new, this returns the guess for its general statement."""
+        shape, known = self._find(text)
+        if shape is None or known is not None:
+            return None
+        guess = guessed(shape, text, tree)
+        self._known.put(shape.key, len(text), guess or text)
+        return guess and general_of(shape, guess)
 
     def general_of(self, text: str) -> General | None:
         """The general statement that similar texts have had, if it fits this one. This changes nothing."""
@@ -32,25 +40,28 @@ class KnownShapes:
     def widen(self, text: str) -> General | None:
         """Make the general statement of the text's shape fit it. None if the shape is new, or has none."""
         shape, known = self._find(text)
-        if shape is None or known is None:
+        if shape is None or not known:
             return None
         pause_if_due()
-        if isinstance(known, str):
-            known = opening_of(shape_of(known, with_slots=bool(shape.slots)) or unreachable("it had this shape"))
-        opening = known and widened(known, shape)
-        self._known.put(shape.key, len(text), opening)
+        opening = known if isinstance(known, Opening) else opening_of(_shape_like(shape, known))
+        opening = opening and widened(opening, shape)
+        self._known.put(shape.key, len(text), opening or False)
         return opening and general_of(shape, opening)
 
     def narrow(self, text: str) -> None:
         """The general statement of this text is of no use."""
         shape, known = self._find(text)
         if shape is not None and isinstance(known, Opening):
-            self._known.put(shape.key, len(text), narrowed(known, shape))
+            self._known.put(shape.key, len(text), known.guessed_from or narrowed(known, shape) or False)
 
-    def _find(self, text: str) -> tuple[Shape | None, str | Opening | None]:
+    def _find(self, text: str) -> tuple[Shape | None, _Known | None]:
         shape = shape_of(text)
-        known = shape and self._known.get(shape.key)
-        if known is None and shape and shape.slots and shape.key in self._known:
+        known = None if shape is None else self._known.get(shape.key)
+        if known is False and shape and shape.slots:
             shape = shape_of(text, with_slots=False)  # Each pattern of its literals can still have a general statement.
-            known = shape and self._known.get(shape.key)
+            known = None if shape is None else self._known.get(shape.key)
         return shape, known
+
+
+def _shape_like(shape: Shape, text: str) -> Shape:
+    return shape_of(text, with_slots=bool(shape.slots)) or unreachable("it had this shape")

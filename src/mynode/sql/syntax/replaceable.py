@@ -7,13 +7,13 @@ from typing import Final
 
 from mynode.base.pausing import with_pauses
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.ast.walking import walk
+from mynode.sql.syntax.ast.walking import nodes_in
 
 TYPES_OF_TIMES: Final = "date", "time", "timestamp", "timestamptz", "interval"
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
 _MANY_ITEMS: Final = 8
-_LEAVES: Final = (int, str, tuple, type(None), ast.ColumnReference, *_LITERALS)
+_WITHOUT_VALUES: Final = frozenset((tuple, ast.ColumnReference, ast.TableName, ast.TypeName, *_LITERALS))
 
 
 def replaceable_literals(nodes: list[object]) -> tuple[set[int], set[int]]:
@@ -24,21 +24,37 @@ def replaceable_literals(nodes: list[object]) -> tuple[set[int], set[int]]:
     stay with grouping sets, where an expression that is not recognized as a key would silently miss its NULLs. If only
     the ORDER BY of queries has literals, there is nothing that they could be equal to.
     """
-    selects = [node for node in nodes if isinstance(node, ast.Select)]
-    in_calls = [node.order_by for node in nodes if isinstance(node, ast.FunctionCall)]
-    orders = _in_parts([node.order_by for node in nodes if isinstance(node, ast.Query)])
-    keys = _in_parts([*in_calls, *[(each.group_by, each.distinct_on) for each in selects]])
-    results = _in_parts([(each.items, each.having) for each in selects])
-    has_sets = any(each.grouping_sets for each in selects)
-    staying = keys | orders | results if keys or has_sets or (orders and results) else set()
+    selects = [node for node in nodes if type(node) is ast.Select]
+    in_calls = [node.order_by for node in nodes if type(node) is ast.FunctionCall]
+    orders = _in_parts([node.order_by for node in nodes if type(node) is ast.Query])
+    keys = _in_parts([*in_calls, *[part for each in selects for part in (each.group_by, each.distinct_on)]])
+    has_keys = bool(keys) or any(each.grouping_sets for each in selects)
+    results = _in_parts([(each.items, each.having) for each in selects]) if has_keys or orders else set()
+    staying = keys | orders | results if has_keys or results else set()
     whole, nested = _positions(nodes)
     return whole - staying, nested - whole - staying
+
+
+def values_of_columns(nodes: list[object]) -> set[int]:
+    """The positions of the literals that are compared with a column, or written into one row."""
+    return _of_literals(_without_cast(value) for node in filter(_has_column, nodes) for value in whole_values(node))
+
+
+def _has_column(node: object) -> bool:
+    if type(node) is tuple:
+        return False
+    match node:
+        case ast.Binary(left=operand) | ast.InList(operand) | ast.Between(operand):
+            return isinstance(operand, ast.ColumnReference)
+        case ast.Insert(source=ast.Values(rows=rows)):
+            return len(rows) == 1
+    return isinstance(node, ast.Assignment)
 
 
 def long_lists(nodes: list[object]) -> Iterator[tuple[int, int, int]]:
     """The positions of the first and the last literal of each long list, and its number of items."""
     for items in map(_items, _branches(nodes)):
-        if len(items) >= _MANY_ITEMS and (ends := _of_literals(walk((items[0], items[-1])))):
+        if len(items) >= _MANY_ITEMS and (ends := _of_literals(nodes_in((items[0], items[-1])))):
             yield min(ends), max(ends), len(items)
 
 
@@ -54,11 +70,11 @@ def _items(node: object) -> Sequence[object]:
 
 
 def _branches(nodes: list[object]) -> Iterable[object]:
-    return with_pauses([node for node in nodes if not isinstance(node, _LEAVES)])
+    return with_pauses([node for node in nodes if type(node) not in _WITHOUT_VALUES])
 
 
 def _in_parts(parts: list[object]) -> set[int]:
-    return set().union(*_positions(list(walk(tuple(parts)))))
+    return set().union(*_positions(nodes_in(tuple(parts)))) if any(parts) else set()
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:

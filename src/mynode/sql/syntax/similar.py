@@ -5,14 +5,17 @@ Many clients write the values into the text. Django, for example, sends a new te
     SELECT name FROM users WHERE id = 7 AND kind = 'x' AND seen < '2026-01-01'::date LIMIT 1
     SELECT name FROM users WHERE id = 8 AND kind = 'x' AND seen < '2026-01-02'::date LIMIT 1
 
-From the second such text on, both become one general statement with parameters, which is parsed and planned only once:
+Both become one general statement with parameters, which is parsed and planned only once:
 
-    SELECT name FROM users WHERE id = $1 AND kind = 'x' AND seen < $2::date LIMIT 1        with (8, '2026-01-02')
+    SELECT name FROM users WHERE id = $1 AND kind = $2 AND seen < $3::date LIMIT 1        with (8, 'x', '2026-01-02')
 
-A literal becomes a parameter once two texts have differed in it. Until then the plan can use its value, for example to
-choose a partial index. Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists
-of about the same length are similar, too (`syntax.padding`). So are writes that differ in NULL, TRUE and
-FALSE (`syntax.slots`). A similar text is recognized without a parser, by its shape (`syntax.shapes`).
+A literal that is compared with a column or written into one will probably differ, so it becomes a parameter in the
+first text: that is the *guess*. Any other does so once two texts have differed in it. The engine gives a guess up if
+the plan could gain from the values, and then that rule holds for all literals.
+
+Literals that are more than a value always stay, such as the 1 of LIMIT or of ORDER BY. Lists of about the same length
+are similar, too (`syntax.padding`). So are writes that differ in NULL, TRUE and FALSE (`syntax.slots`). A similar text
+is recognized without a parser, by its shape (`syntax.shapes`).
 """
 
 from __future__ import annotations
@@ -25,12 +28,15 @@ from operator import ne
 from typing import Final, NamedTuple
 
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.ast.walking import walk
+from mynode.sql.syntax.ast.walking import nodes_in
 from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, long_lists, replaceable_literals
+from mynode.sql.syntax.replaceable import TYPES_OF_TIMES, long_lists, replaceable_literals, values_of_columns
 from mynode.sql.syntax.shapes import Shape, is_prefix, typed
 
 _TYPE_BEFORE: Final = re.compile(rf"(?<![\w$.])({'|'.join(TYPES_OF_TIMES)})\s\Z", re.IGNORECASE)
+_DATA_STATEMENTS: Final = ast.Query, ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call
+_MOST_GUESSED: Final = 100
+"""A text with more literals is a batch or a list, whose next one will probably have another length."""
 
 
 class General(NamedTuple):
@@ -40,6 +46,7 @@ class General(NamedTuple):
         given: how many parameters the client must give. They come before the new ones.
         types: the declared types of the new parameters; None for strings, whose type depends on the context.
         sources: see `Shape`.
+        guessed_from: see `Opening`.
     """
 
     text: str
@@ -47,6 +54,7 @@ class General(NamedTuple):
     values: tuple[int | str | None, ...]
     types: tuple[str | None, ...]
     sources: Sequence[int]
+    guessed_from: str | None
 
     def all_values[T](self, own: tuple[T, ...]) -> tuple[T | int | str | None, ...]:
         """The values of all parameters, given those of the client's own."""
@@ -77,6 +85,7 @@ class Opening(NamedTuple):
             varied, all become parameters: the others may be equal by chance, and each would cost another plan.
         ordinals, types: those of the parameters; see `General`. A text with slots has its own types.
         text: that of the general statement, if it is the same for all texts that have the `fixed` pieces.
+        guessed_from: the first text, if some parameters are a guess.
     """
 
     first: int
@@ -87,17 +96,40 @@ class Opening(NamedTuple):
     ordinals: tuple[int, ...] = ()
     types: tuple[str | None, ...] = ()
     text: str | None = None
+    guessed_from: str | None = None
 
 
 def opening_of(shape: Shape) -> Opening | None:
     """Find the literals that could become parameters, in a valid text. None for other kinds of statements."""
+    pieces = _without_words(shape)
+    tree = parse("".join(pieces))
+    return _opening(shape, pieces, nodes_in(tree)) if isinstance(tree, _DATA_STATEMENTS) else None
+
+
+def guessed(shape: Shape, text: str, tree: ast.Statement) -> Opening | None:
+    """The opening for the first text of a shape, which has this tree. None if no literal is likely to differ."""
+    if not isinstance(tree, _DATA_STATEMENTS) or not 0 < shape.key.count("\0") <= _MOST_GUESSED:
+        return None
+    pieces = _without_words(shape)
+    nodes = nodes_in(tree if (plain := "".join(pieces)) == text else parse(plain))
+    if not (likely := values_of_columns(nodes)):
+        return None
+    opening, starts = _opening(shape, pieces, nodes), list(accumulate(map(len, pieces), initial=1))
+    fixed = {ordinal: piece for ordinal, piece in opening.fixed.items() if starts[ordinal] not in likely}
+    if not (ordinals := sorted(opening.fixed.keys() - fixed.keys())):
+        return None
+    return _opened(opening._replace(fixed=fixed, guessed_from=text), ordinals, shape)
+
+
+def _without_words(shape: Shape) -> list[str]:
     pieces = shape.pieces.copy()
     for ordinal in shape.slots:
         pieces[ordinal] = "0"  # This is valid wherever another literal is.
-    tree = parse("".join(pieces))
-    if not isinstance(tree, (ast.Query, ast.Insert, ast.Update, ast.Delete, ast.Merge, ast.WithChanges, ast.Call)):
-        return None
-    whole, nested = replaceable_literals(nodes := list(walk(tree)))
+    return pieces
+
+
+def _opening(shape: Shape, pieces: list[str], nodes: list[object]) -> Opening:
+    whole, nested = replaceable_literals(nodes)
     starts = list(accumulate(map(len, pieces), initial=1))
     fixed = {
         ordinal: shape.pieces[ordinal]
@@ -105,7 +137,7 @@ def opening_of(shape: Shape) -> Opening | None:
         if (starts[ordinal] in whole or starts[ordinal] in nested)
         and not (pieces[ordinal][0] == '"' or is_prefix(pieces[ordinal - 1][-1:]))
     }
-    first = 1 + max((node.number for node in nodes if isinstance(node, ast.Parameter)), default=0)
+    first = 1 + max((node.number for node in nodes if type(node) is ast.Parameter), default=0)
     inner = frozenset(each for each in fixed if starts[each] in nested)
     ordinals, columns = list(fixed), list[Sequence[int]]()
     for low, high, length in long_lists(nodes):
@@ -167,7 +199,7 @@ def _with_parameters(shape: Shape, ordinals: Sequence[int], opening: Opening) ->
 
 def general_of(shape: Shape, opening: Opening) -> General | None:
     """The general statement for a text of this shape; None if that is the text itself, or `widened` must come first."""
-    (first, fixed, _, omitted, _, ordinals, types, text), piece_at = opening, shape.pieces.__getitem__
+    (first, fixed, _, omitted, _, ordinals, types, text, guessed_from), piece_at = opening, shape.pieces.__getitem__
     if not (ordinals or shape.had_comments or shape.sources):
         return None
     if fixed and any(map(ne, map(piece_at, fixed), fixed.values())):
@@ -183,4 +215,5 @@ def general_of(shape: Shape, opening: Opening) -> General | None:
             for piece, type_ in zip(map(piece_at, ordinals), types, strict=True)
         ]
     given = shape.sources[-1] + 1 if shape.sources else first - 1
-    return General(text or _with_parameters(shape, ordinals, opening), given, tuple(values), types, shape.sources)
+    text = text or _with_parameters(shape, ordinals, opening)
+    return General(text, given, tuple(values), types, shape.sources, guessed_from)

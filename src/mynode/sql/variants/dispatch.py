@@ -23,6 +23,7 @@ from typing import Any, Final
 
 from msgspec.structs import replace
 
+from mynode.base.caches import Charge
 from mynode.base.limits import PLAN_VARIANTS
 from mynode.base.sql_errors import SqlError
 from mynode.sql import plan
@@ -48,15 +49,19 @@ class Variants:
 
     Args:
         compile_: optimizes and builds a logical plan.
+        size_bytes: the memory of each variant.
         has_parameters: without any, only expressions such as `now()` can need variants.
     """
 
-    __slots__ = ("_compile", "_count", "_finders")
+    __slots__ = ("_charges", "_compile", "_finders", "_size_bytes")
 
-    def __init__(self, compile_: Callable[[plan.Plan, Knowledge], Execute], *, has_parameters: bool) -> None:
+    def __init__(
+        self, compile_: Callable[[plan.Plan, Knowledge], Execute], size_bytes: int, *, has_parameters: bool
+    ) -> None:
         self._compile = compile_
         self._finders = _FINDERS if has_parameters else ()
-        self._count = 0
+        self._size_bytes = size_bytes
+        self._charges: list[Charge] = []
 
     def around(self, general: Execute, statement: plan.Plan, knowledge: Knowledge) -> Execute:
         """Runs the variants of a logical plan. `general` is that plan, as it was compiled with this knowledge."""
@@ -97,7 +102,8 @@ class Variants:
             special, shares = choice.assuming(answer, statement)
             known = knowledge.assuming(shares)
             variant = self._with_choices(self._compile(special, known), special, known, later)
-            self._count += answer not in plans
+            if answer not in plans:
+                self._charges.append(Charge(self._size_bytes))
             return plans.setdefault(answer, variant)
 
         def run(context: ExecutionContext) -> Execution:
@@ -109,7 +115,7 @@ class Variants:
                 return general(context)
             answer, further = found
             if (variant := plans.get(answer)) is None:
-                if self._count >= PLAN_VARIANTS:
+                if len(self._charges) >= PLAN_VARIANTS:
                     return general(context)
                 variant = planning.get(answer, partial(plans.get, answer), partial(make, answer))
             return variant(replace(context, parameters=(*context.parameters, *further)) if further else context)

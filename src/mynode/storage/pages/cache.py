@@ -46,23 +46,23 @@ class NodeCache(NodeSource):
     - One scan fills at most about half of the cache. It frees each further leaf as soon as it has passed it.
     - Inner nodes are evicted only if they take more than half of the room, so a key costs one read of the file.
     - Once the cache is three quarters full, a packed leaf is only a **visitor**: it waits in a short queue, which does
-      not count towards `bytes`, and enters if it is used again meanwhile (after 2Q, Johnson and Shasha 1994). One in
-      `MISSES_PER_ADMISSION` enters at once, so that leaves which are used at longer intervals get in too.
+      not count towards `kept_bytes`, and enters if it is used again meanwhile (after 2Q, Johnson and Shasha 1994).
+      One in `MISSES_PER_ADMISSION` enters at once, so that leaves which are used at longer intervals get in too.
 
     A lock protects the bookkeeping, because a checkpoint adds nodes from its thread while others read. A hit needs no
     lock.
 
-    Invariants (`check_invariants`): no node is in both generations; `bytes` is the sum of the nodes' `memory_bytes`,
-    and at most `limit_bytes`.
+    Invariants (`check_invariants`): no node is in both generations; `kept_bytes` is the sum of the nodes'
+    `memory_bytes`, and at most `limit_bytes`.
     """
 
-    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "_visitors", "bytes", "limit_bytes", "misses")
+    __slots__ = ("_file", "_inner_bytes", "_lock", "_old", "_sweep", "_visitors", "kept_bytes", "limit_bytes", "misses")
 
     def __init__(self, file: PageFile, limit_bytes: int) -> None:
         super().__init__()
         self.limit_bytes = limit_bytes
         self.scanned_nodes = limit_bytes // 2 // _USUAL_LEAF_BYTES
-        self.bytes = 0
+        self.kept_bytes = 0
         self.misses = 0
         """How many nodes have been read from the file so far."""
         self._file = file
@@ -98,7 +98,7 @@ class NodeCache(NodeSource):
                 if len(visitors) * _LIMIT_BYTES_PER_VISITOR > self.limit_bytes:
                     visitors.popitem(last=False)
                 visitors[ref] = packed
-                if 4 * self.bytes > 3 * self.limit_bytes and self.misses % MISSES_PER_ADMISSION:
+                if 4 * self.kept_bytes > 3 * self.limit_bytes and self.misses % MISSES_PER_ADMISSION:
                     return packed
         return self[ref]
 
@@ -126,17 +126,18 @@ class NodeCache(NodeSource):
             self._visitors.pop(ref, None)
             self._evict(ref)
 
-    def discard_all(self) -> None:
-        """Forget all nodes, to free their memory."""
+    def trim(self) -> None:
+        """Adapt to a new `limit_bytes`."""
         with self._lock:
-            for nodes in (self, self._old, self._visitors):
-                nodes.clear()
-            self._sweep, self.bytes, self._inner_bytes = iter(()), 0, 0
+            self.scanned_nodes = self.limit_bytes // 2 // _USUAL_LEAF_BYTES
+            while len(self._visitors) * _LIMIT_BYTES_PER_VISITOR > self.limit_bytes + _LIMIT_BYTES_PER_VISITOR:
+                self._visitors.popitem(last=False)
+            self._make_room()
 
     def _enter(self, ref: Ref, node: Node) -> Node:
         self[ref] = node
         size = memory_bytes(node)
-        self.bytes += size
+        self.kept_bytes += size
         if isinstance(node, Inner):
             self._inner_bytes += size
         self._make_room()
@@ -146,12 +147,12 @@ class NodeCache(NodeSource):
         node = self.pop(ref, None) or self._old.pop(ref, None)
         if node is not None:
             size = memory_bytes(node)
-            self.bytes -= size
+            self.kept_bytes -= size
             if isinstance(node, Inner):
                 self._inner_bytes -= size
 
     def _make_room(self) -> None:
-        while self.bytes > self.limit_bytes:
+        while self.kept_bytes > self.limit_bytes:
             ref = next(self._sweep, None)
             if ref is None:
                 self._old = dict(self)
@@ -167,5 +168,5 @@ class NodeCache(NodeSource):
         """Fail if a counted size is wrong or exceeds the limit."""
         assert not self.keys() & self._old.keys()
         nodes = (*self.values(), *self._old.values())
-        assert self.bytes == sum(map(memory_bytes, nodes)) <= self.limit_bytes
+        assert self.kept_bytes == sum(map(memory_bytes, nodes)) <= self.limit_bytes
         assert self._inner_bytes == sum(memory_bytes(node) for node in nodes if isinstance(node, Inner))

@@ -54,7 +54,6 @@ class PageEngine:
         self._file = file
         self._meta = meta
         self._older = older
-        self.cache_bytes = cache_bytes
         self._nodes = NodeCache(file, cache_bytes)
         self._epochs: deque[ReferenceType[Epoch]] = deque()
         self._begin_epoch(1)
@@ -89,9 +88,10 @@ class PageEngine:
         written = self._file.written_bytes - self._written_before
         return self.dirtied_bytes - min(self._checkpoint_bytes, self._durable_bytes + written)
 
-    def drop_cache(self) -> None:
-        """Free the cached nodes, and with them their decoded rows and columns."""
-        self._nodes.discard_all()
+    @property
+    def cache(self) -> NodeCache:
+        """The clean nodes in memory. Evicting one also frees its decoded rows."""
+        return self._nodes
 
     def file_bytes(self) -> int:
         """The size of the page file."""
@@ -280,7 +280,7 @@ class PageEngine:
             free_pages=space.pages,
             waiting_pages=self._ledger.waiting_pages,
             unread_pages=self._ledger.unread_pages(self._oldest_epoch()),
-            cache_bytes=self._nodes.bytes,
+            cache_bytes=self._nodes.kept_bytes,
             cache_misses=self._nodes.misses,
         )
 

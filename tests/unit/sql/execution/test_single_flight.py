@@ -9,10 +9,11 @@ import pytest
 
 from mynode.base.errors import QueryCanceledError
 from mynode.base.pausing import Pause, counted_turns, paced, pause_if_due, without_waits
+from mynode.relation.routines import Routine
 from mynode.sql import engine
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.functions.sleeping import Sleep
-from mynode.sql.routines.invocation import body_of
+from tests.support.caches import evict
 from tests.support.sql_database import SqlDatabase
 
 
@@ -87,7 +88,7 @@ def test_concurrent_calls_of_a_routine_plan_its_statement_once() -> None:
     database.execute("CREATE TABLE t AS SELECT 7 AS a")
     database.execute("CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT max(a) FROM t); END'")
     database.engine.prepare(database.engine.parse("SELECT f()"), database.view)
-    body_of.cache_clear()
+    evict(lambda key: isinstance(key, Routine))
     rows = []
 
     def call():

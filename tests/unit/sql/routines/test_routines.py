@@ -361,9 +361,9 @@ def test_the_arguments_of_a_trigger_can_begin_with_a_comma(session):
     assert session.answer("INSERT INTO t VALUES (1)").error.message == "first"
 
 
-def test_routines_keep_a_bounded_amount_for_many_settings(database, session, monkeypatch):
+def test_routines_keep_a_bounded_amount_for_many_settings(small_budget, database, session, monkeypatch):
     monkeypatch.setattr(data_types, "KEPT_CONVERTERS", 4)
-    monkeypatch.setattr(data_types, "PLAN_CACHE_ENTRIES", 16)
+    small_budget.limit_bytes = 0
     session.execute("CREATE DOMAIN positive AS int CHECK (VALUE > 0)")
     session.execute(
         "CREATE FUNCTION f() RETURNS trigger LANGUAGE plpgsql AS 'DECLARE n positive := new.id; BEGIN RETURN new; END'"

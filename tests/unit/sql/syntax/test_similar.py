@@ -193,16 +193,45 @@ def test_lists_of_many_lengths_have_few_shapes(database) -> None:
     assert [database.rows(text) for text in texts] == [[(2,)]] * len(texts)
 
 
-def test_a_literal_becomes_a_parameter_when_it_first_differs() -> None:
-    statements, text = engine.SqlEngine(), "SELECT a FROM t WHERE a = {} AND b = '{}' LIMIT {}"
+@pytest.fixture
+def without_guesses(monkeypatch) -> None:
+    """As for a shape whose guess the engine has given up."""
+    monkeypatch.setattr("mynode.sql.syntax.known_shapes.guessed", lambda *_: None)
+
+
+def test_a_literal_becomes_a_parameter_beside_a_column_or_when_it_first_differs() -> None:
+    statements, text = engine.SqlEngine(), "SELECT a FROM t WHERE a = {} AND lower(b) = '{}' LIMIT {}"
     parsed = [statements.parse(text.format(*values)) for values in ("1x1", "2x1", "3x2", "3y1", "4x1")]
-    assert [each.general and each.general.text.partition("WHERE ")[2] for each in parsed] == [
-        None,
-        "a = $1 AND b = 'x' LIMIT 1",
-        "a = $1 AND b = 'x' LIMIT 2",
-        "a = $1 AND b = $2 LIMIT 1",
-        "a = $1 AND b = $2 LIMIT 1",
+    assert [each.general.text.partition("WHERE ")[2] for each in parsed] == [
+        "a = $1 AND lower(b) = 'x' LIMIT 1",
+        "a = $1 AND lower(b) = 'x' LIMIT 1",
+        "a = $1 AND lower(b) = 'x' LIMIT 2",
+        "a = $1 AND lower(b) = $2 LIMIT 1",
+        "a = $1 AND lower(b) = $2 LIMIT 1",
     ]
+
+
+@pytest.mark.parametrize(
+    "text",
+    [
+        "SELECT count(*) FROM t WHERE id IN ({0}, 1{0}) AND day > '2026-01-0{0}'::date",
+        "UPDATE t SET name = NULL, day = '2026-01-0{0}'::date WHERE id = {0}",
+        "INSERT INTO t (id, name) VALUES (1{0}, 'n{0}')",
+    ],
+)
+def test_the_plan_of_the_first_text_serves_the_second(database, monkeypatch, text) -> None:
+    database.execute(text.format(1))
+    monkeypatch.delattr(engine, "plan_statement")
+    monkeypatch.delattr(engine, "parse")
+    database.execute(text.format(2))
+
+
+def test_a_query_that_reads_much_keeps_its_literals_until_they_differ(database, monkeypatch) -> None:
+    monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", 0)
+    texts = [f"SELECT count(*) FROM t WHERE name <> '{name}' AND day > '2000-01-01'" for name in "xy"]
+    assert database.rows(texts[0]) == database.rows(texts[1])
+    assert database.engine.parse(texts[0]).general is None
+    assert database.engine.parse(texts[1]).general.values == ("y",)
 
 
 @pytest.mark.parametrize(
@@ -215,6 +244,7 @@ def test_a_literal_becomes_a_parameter_when_it_first_differs() -> None:
         ("SELECT count(*) FROM t WHERE id = ANY (ARRAY[{}]) AND name = 'b'", "{}", ", "),
     ],
 )
+@pytest.mark.usefixtures("without_guesses")
 def test_a_column_of_a_long_list_becomes_parameters_at_once(database, monkeypatch, frame, item, between) -> None:
     texts = [frame.format(between.join(item.format(2 * (at == one)) for at in range(12))) for one in range(13)]
     assert [database.rows(text) for text in texts[:2]] == [[(1,)]] * 2
@@ -224,6 +254,7 @@ def test_a_column_of_a_long_list_becomes_parameters_at_once(database, monkeypatc
 
 
 @pytest.mark.parametrize("varying", ["name = '{0}'", "a = '{0}' OR b = '{0}'"])
+@pytest.mark.usefixtures("without_guesses")
 def test_fixed_items_stay_beside_a_few_that_vary(varying) -> None:
     statements, text = engine.SqlEngine(), "SELECT 1 FROM t WHERE " + "name = 'x' OR " * 10 + varying
     *_, last = [statements.parse(text.format(letter)) for letter in "abc"]
@@ -492,6 +523,7 @@ def test_no_item_is_repeated_where_that_could_matter(text) -> None:
     "test",
     ["a NOT IN (1, 2, 3, 4, 5)", "a <> ALL (ARRAY[1,2,3,4,5])", " OR ".join(['("a" = 1 AND b = 2::int)'] * 9)],
 )
+@pytest.mark.usefixtures("without_guesses")
 def test_a_list_of_fixed_length_stays_as_an_index_would_have_it(test) -> None:
     statements = engine.SqlEngine()
     for ids in (range(5), range(1, 6), range(2, 8), range(3, 8)):
