@@ -149,8 +149,9 @@ class Explanation(Frozen):
                 return self._over(node, "Limit", (*_counts(node.counts), ties))
             case physical.Aggregate():
                 return self._aggregate(node, node.more_keys)
-            case physical.Window():
-                return self._over(node, "WindowAgg", (f"Output: {describe_list(node.calls)}",))
+            case physical.Window() | physical.VectorWindow():
+                shown = self._over(node, "WindowAgg", (f"Output: {describe_list(node.calls)}",))
+                return replace(shown, on_vectors=isinstance(node, physical.VectorWindow))
             case physical.Distinct(keys=None):
                 return self._over(node, "Distinct")
             case physical.Distinct():
@@ -201,6 +202,8 @@ class Explanation(Frozen):
                 return self._computed(node, None, list(node.values.values()))
             case physical.VectorOffset():
                 return replace(self._over(node, "Limit", _counts((None, node.offset))), on_vectors=True)
+            case physical.VectorOrder():
+                return replace(self._over(node, "Sort", (_sort_keys(node.keys),)), on_vectors=True)
             case physical.VectorAggregate():
                 return replace(self._aggregate(node, ()), on_vectors=True)
             case physical.VectorHashJoin(matching=matching):

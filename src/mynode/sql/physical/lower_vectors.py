@@ -118,6 +118,8 @@ class _Part:
                 matching = physical.Matching(kind, pairs, condition, *columns, wanted)
                 sides = self.input(left, _needed(matching)), self.input(right, _needed(matching))
                 return physical.VectorHashJoin(node, *sides, matching, left_goes_first(node))
+            case plan.Windowed():
+                return self._window(node, (wanted - set(node.results)) | columns_of(node.calls))
             case plan.LookupJoin():
                 hashed = _hash_join(node, lookup_of(node) or unreachable("the join has a vector form"), wanted)
                 partners = self._rows(node.right, node.kind not in plan.ONE_SIDED)
@@ -125,6 +127,13 @@ class _Part:
             case plan.SetOperation():
                 return self._set_operation(node, wanted)
         unreachable("the node has a vector form")
+
+    def _window(self, node: plan.Windowed, needed: Set[PlanColumn]) -> VectorNode:
+        if (sort := vector_forms.sort_below(node)) is None:
+            return physical.VectorWindow(node, self.input(node.input, needed), node.calls, needed)
+        held = needed | columns_of(key.value for key in sort.keys)
+        rows = physical.VectorOrder(sort, self.input(sort.input, held), sort.keys, held)
+        return physical.VectorWindow(node, rows, node.calls, needed)
 
     def _set_operation(self, node: plan.SetOperation, wanted: Set[PlanColumn]) -> VectorNode:
         """INTERSECT and EXCEPT group their rows anyway, so they take the place of a DISTINCT on their left side."""

@@ -645,6 +645,22 @@ class VectorAggregate(Node):
     grouping: Grouping
 
 
+class VectorOrder(Node):
+    """Like `VectorSort`, but it returns vectors, and all rows."""
+
+    input: VectorNode
+    keys: tuple[SortKey, ...]
+    wanted: Set[PlanColumn]
+
+
+class VectorWindow(Node):
+    """Like `Window`. Its input has the `needed` columns, and it passes them on."""
+
+    input: VectorNode
+    calls: tuple[WindowCall, ...]
+    needed: Set[PlanColumn]
+
+
 class VectorHashJoin(Node):
     """Like `HashJoin`."""
 
@@ -718,6 +734,8 @@ type VectorNode = (
     | VectorOffset
     | VectorBarrier
     | VectorAggregate
+    | VectorOrder
+    | VectorWindow
     | VectorHashJoin
     | VectorNestedLoop
     | VectorSetOperation

@@ -23,14 +23,25 @@ from mynode.relation.paths import access_paths
 from mynode.sql import plan
 from mynode.sql.functions.aggregates import AGGREGATES
 from mynode.sql.functions.intervals import INTERVAL_AGGREGATES
+from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.optimizer.comparisons import comparisons
 from mynode.sql.optimizer.estimate import estimated_rows, finds_single_rows
 from mynode.sql.optimizer.paths.usable_paths import keys_of
-from mynode.sql.physical.kinds import kind_of
+from mynode.sql.physical.kinds import Kind, kind_of
 from mynode.sql.physical.lookups import lookup_of
 from mynode.sql.plan.effects import computes_volatile
-from mynode.sql.plan.expressions import AggregateCall, ColumnValue, Expression, IsNull, Not, columns_of
+from mynode.sql.plan.expressions import (
+    AggregateCall,
+    ColumnValue,
+    Constant,
+    Expression,
+    IsNull,
+    Not,
+    WindowCall,
+    columns_of,
+)
 from mynode.sql.plan.parts import expressions, inputs, is_repeated, looked_up, nodes
+from mynode.sql.syntax.ast.windows import Exclusion, FrameEdge, FrameMode
 from mynode.values.compare import has_equal_forms
 from mynode.values.types import EMBEDDINGS, NUMERIC, has_object_ids, has_rows
 
@@ -52,6 +63,8 @@ _ROW_US: Final = 0.5
 _WITHOUT_WORK: Final = (plan.PathScan, plan.Project, plan.Barrier, plan.Limit)
 _OF_ONE_INPUT: Final = (plan.Filter, plan.Project, plan.Aggregation, plan.Distinct, plan.Limit)
 _AGGREGATES: Final = frozenset(each for each in (*AGGREGATES, *INTERVAL_AGGREGATES) if each.second is None)
+_EXACT_KINDS: Final = (Kind.INTEGER, Kind.NUMERIC, Kind.DATE, Kind.TIMESTAMP, Kind.TIMESTAMPTZ)
+_BY_POSITIONS: Final = frozenset(WINDOW_FUNCTIONS).difference(("ntile", "nth_value")).union(("count",))
 
 
 def may_use_vectors(top: plan.QueryNode) -> bool:
@@ -179,6 +192,8 @@ def _part(node: plan.QueryNode) -> Iterator[plan.QueryNode]:
 
 
 def _inputs(node: plan.QueryNode) -> tuple[plan.QueryNode, ...]:
+    if isinstance(node, plan.Windowed):
+        return inputs(sort_below(node) or node)
     return inputs(node)[:1] if isinstance(node, plan.LookupJoin) else inputs(node)
 
 
@@ -212,12 +227,36 @@ def has_vector_form(node: plan.QueryNode) -> bool:
             most = estimated_rows(right) * (10 if any(kind_of(each.type) for each in node.columns) else 0.1)
             is_worth = isinstance(left, plan.Distinct) or estimated_rows(left) < most
             return is_worth and bool(node.columns)
+        case plan.Windowed():
+            return all(map(has_window_kernel, node.calls)) and estimated_rows(node) * _ESTIMATE_ERROR > LARGE_ROWS
         case plan.Aggregation() if sorts_groups(node):
             return True
         case plan.Aggregation():
             is_simple = all(call.aggregate in _AGGREGATES and not call.order for call in node.aggregates)
             return is_simple and not node.more_keys
     return False
+
+
+def sort_below(node: plan.Windowed) -> plan.Sort | None:
+    """The sort of all its rows, if it has one of its own."""
+    return node.input if isinstance(node.input, plan.Sort) and node.input.first is None else None
+
+
+def has_window_kernel(call: WindowCall) -> bool:
+    """Whether `vectors.windows` can compute it. Its arguments cannot be longer than the columns are."""
+    name, frame = call.function.name, call.frame
+    is_built_in = call.function in _AGGREGATES or call.function is WINDOW_FUNCTIONS.get(name)
+    are_short = all(isinstance(each, (ColumnValue, Constant)) or kind_of(each.type) for each in call.arguments)
+    offsets = [each.offset for each in (frame.start, frame.end) if each.offset is not None]
+    has_plain_frame = frame.exclusion is Exclusion.NOTHING and (frame.mode is FrameMode.ROWS or not offsets)
+    offsets += call.arguments[1:2] if name in ("lag", "lead") else ()
+    are_known = all(isinstance(each, Constant) and isinstance(each.value, int) and each.value >= 0 for each in offsets)
+    if not (is_built_in and are_short and has_plain_frame and are_known):
+        return False
+    kind = kind_of(call.arguments[0].type) if call.arguments else None
+    if name in ("min", "max"):
+        return kind in _EXACT_KINDS and frame.start.edge is FrameEdge.FIRST
+    return kind in (Kind.INTEGER, Kind.NUMERIC) if name in ("sum", "avg") else name in _BY_POSITIONS
 
 
 def _tests_all_numbers(node: plan.Filter) -> bool:

@@ -4,7 +4,7 @@ Python spends some tens of nanoseconds on each operation for each row, and a mic
 about one nanosecond, but needs microseconds to begin. So the parts of a plan that read many rows get a second set of
 operators, which pass batches of some ten thousand rows as vectors (as in MonetDB/X100).
 
-    Window                    rows
+    Limit                     rows
       Aggregation           ┐ ▲ `conversion.to_rows`
         Join                │ vectors
           Filter, Scan      │ ◄── `decoding`, or the cache of `mvcc.stretches`
@@ -25,7 +25,7 @@ the same too, unless an operator says otherwise.
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
 | `documents` | members of JSON documents |
 | `keys` | numbers for equal keys, which take the place of hash tables |
-| `joins`, `aggregation`, `set_operations`, `sorting`, `spilling` | the operators that hold rows |
+| `joins`, `aggregation`, `set_operations`, `sorting`, `windows`, `spilling` | the operators that hold rows |
 | `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |
 | `partials`, `hashed_groups` | the aggregates with small states |
 | `sorted_groups` | the aggregates that collect their values, or have an order |

@@ -27,6 +27,7 @@ from mynode.sql.execution.vectors.scan import ColumnScan
 from mynode.sql.execution.vectors.set_operations import counted
 from mynode.sql.execution.vectors.sorted_groups import SortedAggregation
 from mynode.sql.execution.vectors.sorting import Sort
+from mynode.sql.execution.vectors.windows import Windows
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.nodes import VectorNode
 from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of
@@ -103,6 +104,12 @@ def _operator(node: VectorNode, builder: QueryBuilder) -> Vectors:
         case physical.VectorAggregate():
             source, groups = _built(node.input, builder), _groups(node.grouping)
             return lambda context: groups(_later(source, context), context)
+        case physical.VectorOrder():
+            source, sort = _built(node.input, builder), Sort(node.keys, node.columns, node.wanted)
+            return lambda context: sort.batches(_later(source, context), context)
+        case physical.VectorWindow():
+            source, windows = _built(node.input, builder), Windows(node)
+            return lambda context: windows.run(_later(source, context), context)
         case physical.VectorHashJoin():
             join, left, right = _hash_join(node.matching), _built(node.left, builder), _built(node.right, builder)
             if node.left_goes_first:
