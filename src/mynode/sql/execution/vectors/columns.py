@@ -43,6 +43,8 @@ from mynode.values.types import SqlType
 Array: TypeAlias = NDArray[Any]
 Mask: TypeAlias = NDArray[np.bool_]
 Ordinals: TypeAlias = NDArray[Any]
+Picked: TypeAlias = Ordinals | slice | list[slice]
+"""Some rows. A few long slices are copied many times as fast as their ordinals."""
 
 LIMIT: Final = 2**63
 """An integer of this magnitude needs a long array."""
@@ -127,7 +129,7 @@ class Numbers:
         """`scales`, even if all are the same."""
         return np.full(len(self), self.scale, np.int8) if self.scales is None else self.scales
 
-    def take(self, rows: Ordinals | slice) -> Numbers:
+    def take(self, rows: Picked) -> Numbers:
         """The values of these rows."""
         nulls, scales = (None if part is None else _picked(part, rows) for part in (self.nulls, self.scales))
         return Numbers(self.kind, _picked(self.data, rows), nulls, self.most, self.scale, scales)
@@ -135,7 +137,10 @@ class Numbers:
     def compact(self) -> Numbers:
         """The same values in as little memory as possible."""
         narrow = next((type_ for limit, type_ in _NARROW if self.most < limit), None)
-        return self if narrow is None or self.kind is Kind.FLOAT else replace(self, data=self.data.astype(narrow))
+        if narrow is None or self.kind is Kind.FLOAT:
+            return self
+        is_own = self.data.base is None  # A slice would keep its whole array alive.
+        return replace(self, data=self.data.astype(narrow, copy=not is_own))
 
     def are_null(self) -> Mask:
         """Which rows have NULL."""
@@ -187,7 +192,7 @@ class Objects:
         each_bytes = 16 + sum(map(value_bytes, sample)) // max(1, len(sample))
         return int(self.codes.nbytes) + len(self.values) * each_bytes
 
-    def take(self, rows: Ordinals | slice) -> Objects:
+    def take(self, rows: Picked) -> Objects:
         """The values of these rows."""
         return Objects(_picked(self.codes, rows), self.values)
 
@@ -272,7 +277,7 @@ class Packed:
         """The memory that it takes."""
         return int(self.matrix.nbytes + self.squares.nbytes + self.codes.nbytes)
 
-    def take(self, rows: Ordinals | slice) -> Packed:
+    def take(self, rows: Picked) -> Packed:
         """The values of these rows."""
         nulls = None if self.nulls is None else _picked(self.nulls, rows)
         return Packed(self.kind, self.matrix, self.squares, _picked(self.codes, rows), nulls)
@@ -307,7 +312,9 @@ def _array(values: Sequence[Any]) -> Array:
 _NULL: Final = _array([None])
 
 
-def _picked(array: Array, rows: Ordinals | slice) -> Array:
+def _picked(array: Array, rows: Picked) -> Array:
+    if isinstance(rows, list):
+        return np.concatenate([array[each] for each in rows])
     return array[rows] if isinstance(rows, slice) else array.take(rows)
 
 
@@ -493,7 +500,8 @@ def concatenated(vectors: Sequence[Vector]) -> Vector:
         return Objects(np.concatenate([part.codes for part in objects]), objects[0].values)
     objects = [part.trimmed() for part in objects]
     starts = np.cumsum([0, *(len(part.values) for part in objects)])
-    codes = np.concatenate([part.codes + start for part, start in zip(objects, starts, strict=False)])
+    narrow = next((type_ for limit, type_ in _NARROW if starts[-1] < limit), np.intp)
+    codes = np.concatenate([part.codes.astype(narrow) + narrow(at) for part, at in zip(objects, starts, strict=False)])
     return Objects(codes, np.concatenate([part.values for part in objects]))
 
 

@@ -18,7 +18,7 @@ from __future__ import annotations
 from bisect import bisect_left
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import cache
-from itertools import chain, islice
+from itertools import chain, compress, islice
 from typing import Final
 
 import numpy as np
@@ -39,13 +39,14 @@ DECODED_ROW_US: Final = 0.8
 """The approximate cost of scanning a row that is not in the cache."""
 DECODED_BYTE_US: Final = 0.003
 """That of each of its bytes, if the row is long."""
-_CHANGE_US: Final = 8.0
+_CHANGE_US: Final = 20.0
 """That of finding a changed row and its place."""
 _STRETCH_US: Final = 400
 """That of splicing, however few rows have changed."""
 _LEAF_US: Final = 30
 """That of a changed leaf, in which one row or all may have changed."""
 _FEW_CHANGES: Final = 64
+_FEW_VALUES: Final = 15
 _STRETCH_BYTES: Final = 16 * MIB
 _STRETCHES_IN_CACHE: Final = 8
 
@@ -55,13 +56,14 @@ class Keys:
 
     __slots__ = ("_data", "_starts", "_width")
 
-    def __init__(self, data: bytes, lengths: Array) -> None:
-        self._data = data
-        self._width = int(lengths[0]) if len(lengths) and lengths.min() == lengths.max() else 0
+    def __init__(self, data: bytes, lengths: Array | int) -> None:
+        if not isinstance(lengths, int) and len(lengths) and lengths.min() == lengths.max():
+            lengths = int(lengths[0])
+        self._data, self._width = data, lengths if isinstance(lengths, int) else 0
         """The length of each key, if all have the same."""
         self._starts: Sequence[int] = (
-            range(0, len(data) + 1, self._width)
-            if self._width
+            range(0, len(data) + 1, lengths)
+            if isinstance(lengths, int)
             else memoryview(np.concatenate([[0], lengths.cumsum()]).astype(np.uint32))
         )
 
@@ -86,25 +88,26 @@ class Keys:
         is_all = len(self) and low <= self[0] and self[len(self) - 1] < high
         return range(len(self)) if is_all else range(bisect_left(self, low), bisect_left(self, high))
 
-    def find(self, keys: Sequence[bytes]) -> tuple[Array, Array]:
+    def find(self, keys: Sequence[bytes]) -> tuple[list[int], list[bool]]:
         """For each of these keys, how many smaller ones there are, and whether it is there."""
-        if set(map(len, keys)) == {self._width}:
+        if self._data and set(map(len, keys)) == {self._width}:
             own, wanted = (np.frombuffer(each, f"S{self._width}") for each in (self._data, b"".join(keys)))
             positions = own.searchsorted(wanted)
-            return positions, own.take(positions, mode="clip") == wanted
+            return positions.tolist(), (own.take(positions, mode="clip") == wanted).tolist()
         found, count = [bisect_left(self, key) for key in with_pauses(keys)], len(self)
-        are_there = [at < count and self[at] == key for at, key in zip(found, keys, strict=True)]
-        return np.array(found, np.intp), np.array(are_there, bool)
+        return found, [at < count and self[at] == key for at, key in zip(found, keys, strict=True)]
 
-    def replaced(self, positions: Array, are_there: Array, keys: Sequence[bytes], order: Array) -> Keys:
-        """With these keys instead of those that `find` has found. An empty key adds nothing. See `_order`."""
-        data, starts, parts, done = self._data, self._starts, [], 0
-        for position, is_there, key in zip(positions.tolist(), are_there.tolist(), keys, strict=True):
-            parts += data[starts[done] : starts[position]], key
-            done = position + is_there
-        lengths = np.full(len(self), self._width) if self._width else np.diff(starts)
-        lengths = np.concatenate([lengths, _lengths(list(filter(None, keys)))])
-        return Keys(b"".join([*parts, data[starts[done] :]]), lengths.take(order))
+    def spliced(self, fresh: Sequence[bytes], pieces: list[slice]) -> Keys:
+        """These pieces of its keys followed by the `fresh` ones, each of which is a piece by itself."""
+        data, starts, count = memoryview(self._data), self._starts, len(self)
+        parts = [
+            data[starts[each.start] : starts[each.stop]] if each.stop <= count else fresh[each.start - count]
+            for each in pieces
+        ]
+        if self._width and set(map(len, fresh)) <= {self._width}:
+            return Keys(b"".join(parts), self._width)
+        lengths = np.concatenate([np.full(count, self._width) if self._width else np.diff(starts), _lengths(fresh)])
+        return Keys(b"".join(parts), np.concatenate([lengths[each] for each in pieces]))
 
 
 def _lengths(keys: Sequence[bytes]) -> Array:
@@ -285,29 +288,32 @@ def _spliced(old: Columns, keys: Sequence[bytes], reader: Transaction, decode: D
         portions.append([each.compact() for each in portion])
         if (size_bytes := size_bytes + sum([each.size_bytes for each in portions[-1]])) > most_bytes():
             return None
-    order, all_keys = _order(len(old), positions, were_there, np.array(are_there)), old.layout.keys
-    if are_there != were_there.tolist():
-        new = [key if is_there else b"" for key, is_there in zip(keys, are_there, strict=True)]
-        all_keys = all_keys.replaced(positions, were_there, new, order)
+    pieces, all_keys = _pieces(len(old), positions, were_there, are_there), old.layout.keys
+    if are_there != were_there:
+        all_keys = all_keys.spliced(list(compress(keys, are_there)), pieces)
     vectors = {
-        name: _vector(old.vectors[name], [each[at] for each in portions], order) for at, name in enumerate(names)
+        name: _vector(old.vectors[name], [each[at] for each in portions], pieces) for at, name in enumerate(names)
     }
     return Columns(Layout(all_keys, reader.version), vectors)
 
 
-def _order(length: int, positions: Array, were_there: Array, are_there: Array) -> Array:
-    """For each row afterwards, its ordinal among the old rows followed by those that were read."""
-    order, fresh = np.arange(length), length - 1 + are_there.cumsum()
-    order[positions[were_there & are_there]] = fresh[were_there & are_there]
-    order[positions[were_there & ~are_there]] = -1
-    if (are_new := are_there & ~were_there).any():
-        order = np.insert(order, positions[are_new], fresh[are_new])
-    return order[order >= 0] if (were_there & ~are_there).any() else order
+def _pieces(
+    length: int, positions: Sequence[int], were_there: Sequence[bool], are_there: Sequence[bool]
+) -> list[slice]:
+    """The rows afterwards, among the old rows followed by those that were read."""
+    pieces, done, fresh = [], 0, length
+    for position, was_there, is_there in zip(positions, were_there, are_there, strict=True):
+        if done < position:
+            pieces.append(slice(done, position))
+        if is_there:
+            pieces.append(slice(fresh, fresh + 1))
+        done, fresh = position + was_there, fresh + is_there
+    return [*pieces, slice(done, length)]
 
 
-def _vector(old: Vector, fresh: Sequence[Vector], order: Array) -> Vector:
+def _vector(old: Vector, fresh: Sequence[Vector], pieces: list[slice]) -> Vector:
     """Fresh rows repeat values that the old ones have. These are merged each time that the values have doubled."""
     pause_if_due()
-    new = concatenated([old, *fresh] if len(old) or not fresh else fresh).take(order)
+    new = concatenated([old, *fresh] if len(old) or not fresh else fresh).take(pieces)
     before, after = (len(each.values) if isinstance(each, Objects) else 0 for each in (old, new))
-    return (_merged(new) if after.bit_length() > before.bit_length() else new).compact()
+    return (_merged(new) if after.bit_length() > max(before, _FEW_VALUES).bit_length() else new).compact()

@@ -166,7 +166,7 @@ def test_a_table_that_moves_on_keeps_few_stretches_and_values():
             assert database.rows("SELECT max(s) FROM t") == [("x",)]
     (shelf,) = filter(None, COLUMN_CACHE._shelves[database.view.lineage].values())
     assert 3 <= len(shelf) <= 14
-    assert max(len(column.vector.values) for each in shelf for column in each.content.columns.values()) <= 8
+    assert max(len(column.vector.values) for each in shelf for column in each.content.columns.values()) <= 16
 
 
 def test_the_columns_of_a_dropped_table_are_freed():
