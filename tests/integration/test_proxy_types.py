@@ -33,7 +33,8 @@ STORED = {
     "daterange": "[2026-01-01,infinity)", "tsrange": "(,2026-01-01]", "tstzrange": "[2026-01-01 00:00+01,)",
     "int4multirange": "{[1,3],[7,8]}", "int8multirange": "{}", "nummultirange": "{(1.50,)}", "datemultirange": "{(,)}",
     "tsmultirange": "{(,2026-01-01]}", "tstzmultirange": "{[2026-01-01 00:00+01,)}", "mood": "glad", "code": "a ",
-    "pair": '("a ",0.1,sad)',
+    "pair": '("a ",0.1,sad)', "int[]": "[0:1][5:5]={{1},{2}}", "bpchar[]": '[2:2]={"a "}',
+    "pg_catalog.date": "12026-01-01", "pg_catalog.timestamptz": "0044-03-15 12:00+00 BC",
 }  # fmt: skip
 UNSTORED = {
     "regclass": "pg_class", "regtype": "int4", "regproc": "now", "regprocedure": "abs(int4)", "regoper": "||/",
@@ -45,7 +46,7 @@ UNSTORED = {
 def constants(samples):
     """An expression for each type, and for its array type."""
     single = [f"'{text}'::{name}" for name, text in samples.items()]
-    return single + [f"ARRAY[{each}, NULL]" for each in single if not each.endswith(("int2vector", "oidvector"))]
+    return single + [f"ARRAY[{each}, NULL]" for each in single if not each.endswith(("2vector", "dvector", "]"))]
 
 
 def answer(connection, sql, format_, values=None, oids=None):
