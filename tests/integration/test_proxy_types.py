@@ -1,11 +1,14 @@
 """A client gets the same bytes through the proxy as directly, for values of every type."""
 
 import psycopg
+import pytest
 import trio
 
 from mynode.embedded import open_embedded
 from mynode.proxy.process import ProxyConfig, run_proxy
+from mynode.relation.records import StoredRows, decode_records
 from mynode.testing.cluster import free_addresses
+from mynode.values.packing import pack
 from mynode.values.types import BPCHAR, EXTENDED_TYPES, RANGES, REGISTERED, STORED_TYPES, VECTORS, type_of_oid
 from tests.support.examples import IS_SOAK
 from tests.support.grpc import serving
@@ -81,11 +84,12 @@ def compare(direct, proxied):
         insert = f"INSERT INTO t VALUES ({', '.join(parameters[: len(stored)])}) RETURNING *"
         assert both(insert, format_, row, oids[: len(stored)])[1] == [row]
     columns = [f"c{at}" for at in range(len(stored) if IS_SOAK else 15)]
-    direct.execute(f"CREATE TABLE long AS SELECT {', '.join(columns)} FROM t, generate_series(1, 14)")
-    direct.execute("INSERT INTO long DEFAULT VALUES")
+    direct.execute(f"CREATE TABLE long AS SELECT {', '.join(columns)} FROM t, generate_series(1, 110)")
+    direct.execute("INSERT INTO long DEFAULT VALUES; INSERT INTO long (c7) VALUES (repeat('ä', 5000))")
     for picked in ("*", "c7, c1", "c4", "c4, c7, c14, 1", "c9, c6, ROW(c6), 1"):  # records, parts of them, and computed
-        for format_ in (0, 1):
-            assert len(both(f"SELECT {picked} FROM long", format_)[1]) == 71
+        for format_ in (0, 1) if IS_SOAK or picked == "*" else (0,):
+            assert len(both(f"SELECT {picked} FROM long", format_)[1]) == 552
+    assert len(both("SELECT c4, c7 FROM long LIMIT 70", 0)[1]) == 70
     for format_ in ("text", "binary"):
         data = copied(direct, f"COPY t TO STDOUT (FORMAT {format_})")
         assert copied(proxied, f"COPY t TO STDOUT (FORMAT {format_})") == data
@@ -95,6 +99,12 @@ def compare(direct, proxied):
                 copy.write(data)
             assert copied(proxied, f"COPY t TO STDOUT (FORMAT {format_})") == data
     assert both("SELECT length($1), $1::text || '.'", 0, [b"a  "], [BPCHAR.oid])[1] == [[b"1", b"a."]]
+
+
+@pytest.mark.parametrize(("slots", "kept"), [([0], (1,)), ([0, 1], (1, "a")), ([2, 0], ("secret", 1)), ([3], None)])
+def test_a_proxy_gets_no_other_values_of_a_record_than_those_of_the_result(slots, kept):
+    rows = StoredRows([pack((1, "a", "secret"))], slots, decode_records)
+    assert rows.packed() == (kept and [pack(kept)])
 
 
 async def test_values_of_all_types_pass_unchanged(tmp_path):

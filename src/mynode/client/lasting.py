@@ -28,6 +28,7 @@ from random import Random
 from typing import Final, Protocol
 
 import trio
+from msgspec.structs import replace
 
 from mynode.base.errors import (
     ConnectionFailedError,
@@ -38,7 +39,6 @@ from mynode.base.errors import (
     QueryCanceledError,
     ShuttingDownError,
 )
-from mynode.base.frozen import replace
 from mynode.base.ids import SessionId, Version
 from mynode.base.sql_errors import (
     AdvisoryLocksLostError,

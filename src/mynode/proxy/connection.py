@@ -5,12 +5,14 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable, Mapping, Sequence
 from random import Random
+from typing import Final
 
 import trio
+from msgspec.structs import replace
 
 from mynode.actors.plumbing.ports import Diversion
 from mynode.base.errors import MyNodeError
-from mynode.base.frozen import Frozen, replace
+from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_UNREAD_NOTIFICATION_BYTES
 from mynode.base.progress import CopyProgress
@@ -30,6 +32,9 @@ from mynode.session.api import (
 )
 from mynode.session.relay import Context, LoggedIn, NamesUpdate, Prepared
 from mynode.session.signals import Signal, lost, size_of
+
+_FEW_RECORDS: Final = 512
+"""Fewer are decoded, because `postgres.stored_rows` takes long to start."""
 
 
 class NamesAtOnce(Frozen, eq=False):
@@ -132,7 +137,7 @@ class ProxyConnection:
                 break
             rows = StoredRows([*rows.records, *more.records], rows.slots, decode_records)
             reply = replace(self._next_reply(), columns=reply.columns, rows=rows)
-        return [reply]
+        return [_ready_to_encode(reply)]
 
     def _next_reply(self) -> StatementReply:
         if not (reply := self._replies.popleft()).is_final:
@@ -184,7 +189,7 @@ class ProxyConnection:
         if self._reported is not None:
             reply = replace(reply, reported=self._reported)
         if (diversion := self.diversion) is not None and reply.transaction is not None:
-            diversion.inbox.post([(diversion.line, reply)])
+            diversion.inbox.post([(diversion.line, _ready_to_encode(reply))])
         else:
             self._end_diversion()
             self._replies.append(reply)
@@ -225,6 +230,11 @@ class ProxyConnection:
         if self.diversion is not None:
             self.diversion.inbox.post([(self.diversion.line, None)])
             self.diversion = None
+
+
+def _ready_to_encode(reply: StatementReply) -> StatementReply:
+    rows = reply.rows
+    return replace(reply, rows=list(rows)) if type(rows) is StoredRows and len(rows) < _FEW_RECORDS else reply
 
 
 def _prepared(names: Names, name: str, statement: Statement) -> Prepared:
