@@ -9,11 +9,18 @@ from contextlib import contextmanager
 
 @contextmanager
 def without_collections() -> Iterator[None]:
-    """Pause the garbage collector. Imports make no garbage, and it would add a tenth to their time."""
+    """Pause the garbage collector, and then count all objects as old.
+
+    Imports make no garbage, and looking for it would add a sixth to their time. Nothing stays frozen, because the
+    program's own cycles must still be collected.
+    """
     was_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
         if was_enabled:
+            if not gc.get_freeze_count():
+                gc.freeze()
+                gc.unfreeze()
             gc.enable()
