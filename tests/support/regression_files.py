@@ -47,11 +47,13 @@ SUBJECTS = {
         "aggregates case comments errors functional_deps groupingsets join limit portals prepare rangefuncs select "
         "select_distinct select_distinct_on select_having select_implicit select_into subselect tsrf union window with"
     ),
-    "changes": "delete insert insert_conflict merge returning sequence temp transactions truncate update",
+    "changes": "delete insert insert_conflict merge returning sequence temp transactions truncate updatable_views "
+    "update",
     "constraints": "alter_table constraints create_table create_table_like create_view foreign_key "
-    "generated_stored generated_virtual identity",
+    "generated_stored generated_virtual identity without_overlaps",
     "functions": "create_aggregate create_function_sql create_procedure plpgsql polymorphism",
     "triggers": "triggers",
+    "privileges": "create_role privileges",
 }
 FILES = [name for names in SUBJECTS.values() for name in names.split()]
 SETTINGS = ("SET timezone = 'America/Los_Angeles'", "SET default_transaction_isolation = 'read committed'")
