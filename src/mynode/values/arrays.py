@@ -19,7 +19,7 @@ from datetime import date, datetime
 from decimal import Decimal
 from itertools import chain
 from math import prod
-from typing import Any, Final, TypeAlias
+from typing import TYPE_CHECKING, Any, Final, TypeAlias
 from uuid import UUID
 
 import msgpack
@@ -64,7 +64,13 @@ _FEW_ELEMENTS: Final = 256
 _NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
 
 
-class Bounded(msgpack.ExtType):
+if TYPE_CHECKING:  # msgpack has no types.
+    _Extension = tuple[Any, ...]
+else:
+    _Extension = msgpack.ExtType
+
+
+class Bounded(_Extension):
     """An array with elements, of which a lower bound is not 1. It equals only arrays with the same bounds.
 
     msgpack packs every other subclass of `tuple` like a tuple, which would lose the bounds. From an `ExtType`, it takes

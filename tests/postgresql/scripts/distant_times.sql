@@ -106,3 +106,5 @@ SELECT d, z FROM era WHERE n IN (3, 5, 9)
 --> [01-01-0001|Sun 31 Dec 16:07:02 0001 LMT BC]
 --> [01-07-12026|Tue 30 Jun 17:00:00 12026 PDT]
 --> [15-03-0044 BC|Fri 15 Mar 04:07:02.0444 0044 LMT BC]
+SELECT jsonb_path_query('"1000000-01-01"', '$.datetime() > "2020-01-01 12:00:00".datetime()')
+--> [true]

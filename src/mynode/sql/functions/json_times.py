@@ -151,6 +151,8 @@ def order_of_times(left: TimeItem, right: TimeItem, *, in_zone: bool) -> int | N
     if isinstance(left, time) and isinstance(right, time):
         pair = [_time_key(item, zoned=any(zoned)) for item in (left, right)]
         return (pair[0] > pair[1]) - (pair[0] < pair[1])
+    if isinstance(left, date) and isinstance(right, date) and abs(left.year - right.year) > 1:
+        return left.year - right.year  # A date can be later than any timestamp.
     moments = [_moment(item, zoned=any(zoned)) for item in (left, right) if not isinstance(item, time)]
     return (moments[0] > moments[1]) - (moments[0] < moments[1])
 
