@@ -21,6 +21,26 @@ def group_by_member(db: System) -> None:
             )
 
 
+def filter_by_member(db: System) -> None:
+    """Without an index: a few documents, a member of many, and a sum of numbers that all differ."""
+    db.need(_documents)
+    with db.timed():
+        for key in keys(db, 3, 1_000):
+            db.ask("SELECT id, body FROM document WHERE (body #>> '{size,width}')::int = %s ORDER BY id", key)
+            db.ask("SELECT body->>'name' FROM document WHERE body->>'kind' = %s ORDER BY id", f"kind{key % 20}")
+            db.ask("SELECT sum((body->>'price')::numeric) FROM document WHERE (body->>'active')::boolean")
+
+
+def gin_insert(db: System) -> None:
+    """A tenth more documents, in batches of a hundred."""
+    db.need(_documents)
+    rows, sql = db.size(_ROWS), "INSERT INTO document SELECT -id, body FROM document WHERE id > %s AND id <= %s"
+    with db.timed():
+        for first in range(0, rows // 10, 100):
+            db.ask(sql, first, first + 100)
+    db.execute("DELETE FROM document WHERE id < 0")
+
+
 def gin_search(db: System) -> None:
     """Each search has a thousand hits."""
     db.need(_documents)
@@ -67,6 +87,7 @@ def _documents(db: System) -> None:
         "CREATE TABLE document (id int PRIMARY KEY, body jsonb NOT NULL)",
         f"""INSERT INTO document SELECT n, jsonb_build_object('kind', 'kind' || {scattered(20)}, 'name', md5(n::text),
                 'tags', jsonb_build_array('t' || n % 7, 'u' || {scattered(300, 1)}), 'active', n % 2 = 0,
+                'price', round({scattered(100_000, 3)} / 100.0, 2),
                 'size', jsonb_build_object('width', {scattered(1000, 2)}, 'height', n % 90))
             FROM {series(db.size(_ROWS))}""",
         "CREATE INDEX ON document USING gin (body)",

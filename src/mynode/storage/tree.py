@@ -391,7 +391,8 @@ class Tree(TreeReader):
             for _ in range(depth - 1):
                 assert isinstance(node, Inner)
                 slot = bisect_right(node.separators, low)
-                node, end = self._child(node, slot), min([end, *node.separators[slot : slot + 1]])
+                end = min([end, *node.separators[slot : slot + 1]])
+                node = self._child(node, slot)
             yield low, end, node
             low = end
 

@@ -23,7 +23,7 @@ the same too, unless an operator says otherwise.
 | `revisions` | kept columns, which follow the writes |
 | `expressions` | values and conditions |
 | `kernels`, `arithmetic`, `floats`, `times` | the functions that numpy computes |
-| `documents` | members of JSON documents |
+| `documents`, `parsing` | members of JSON documents; numbers in texts |
 | `keys` | numbers for equal keys, which take the place of hash tables |
 | `joins`, `aggregation`, `set_operations`, `sorting`, `windows`, `spilling` | the operators that hold rows |
 | `radix`, `runs` | the order of integers and short texts; sorts beyond `work_mem` |

@@ -42,7 +42,7 @@ _COUNT_BYTES: Final = np.array([{0xDC: 2, 0xDD: 4}.get(tag, 0) for tag in range(
 """For the tag of an array, the size of the count that follows it."""
 _EXT_8: Final = 0xC7
 _WORD: Final = 8
-_PADDING: Final = bytes(32)
+PADDING: Final = bytes(32)
 """Before and after the records, so that reading a word, or the digits of a NUMERIC, never leaves the buffer."""
 
 _PAYLOADS: Final = {
@@ -100,7 +100,7 @@ class Buffer:
     """The bytes of records, which can be read at any offset as a byte, a pair of bytes, or a big-endian word."""
 
     def __init__(self, records: Sequence[bytes]) -> None:
-        self.data = b"".join([_PADDING, *records, _PADDING])
+        self.data = b"".join([PADDING, *records, PADDING])
         self.bytes = np.frombuffer(self.data, np.uint8)
         self.pairs: Array = np.ndarray(len(self.data) - 1, "<u2", self.data, strides=(1,))
         self._words: Array = np.ndarray(len(self.data) - _WORD + 1, np.int64, self.data, strides=(1,))
@@ -159,7 +159,7 @@ def _kept(objects: Objects, kind: Kind | None) -> Vector:
 def offsets_of(buffer: Buffer, records: Sequence[bytes], slots: int) -> list[Array] | None:
     """For each of the first slots, where its values begin; then where the last ones end."""
     lengths = np.fromiter(map(len, records), np.int64, len(records))
-    starts = np.cumsum(lengths) - lengths + len(_PADDING)
+    starts = np.cumsum(lengths) - lengths + len(PADDING)
     tags = buffer.bytes.take(starts)
     count_bytes = _COUNT_BYTES.take(tags)
     if np.where(count_bytes, buffer.pairs[starts + count_bytes - 1].byteswap(), tags & 0x0F).min() < slots:
@@ -198,15 +198,18 @@ def _numbers(buffer: Buffer, tags: Array, ends: Array, kind: Kind) -> Numbers | 
 
 
 def numerics_at(buffer: Buffer, tags: Array, starts: Array, ends: Array) -> Numbers | None:
-    """Reads the texts of NUMERICs, one character of each at a time."""
-    nulls = tags == NIL
+    """The NUMERICs in the values with these tags, starts and ends."""
     firsts = starts + 2 + (tags == _EXT_8)
-    lengths = np.maximum(ends - firsts, 0)
+    return numerics_in(buffer, firsts, np.maximum(ends - firsts, 0), tags == NIL)
+
+
+def numerics_in(buffer: Buffer, firsts: Array, lengths: Array, nulls: Array) -> Numbers | None:
+    """Reads the texts of NUMERICs that begin at these offsets, one character of each at a time."""
     if lengths.max() > MOST_DIGITS:
         return None
     lengths = lengths.astype(np.int8)
-    data: Array = np.zeros(len(tags), np.int64)
-    scales: Array = np.zeros(len(tags), np.int8)
+    data: Array = np.zeros(len(firsts), np.int64)
+    scales: Array = np.zeros(len(firsts), np.int8)
     for offset in range(lengths.max()):
         is_inside = lengths > offset
         characters = buffer.bytes[offset:].take(firsts) * is_inside

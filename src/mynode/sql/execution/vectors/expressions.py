@@ -7,6 +7,7 @@ Each part of an expression takes the first of these ways that applies to it:
 | uses no column | once for the batch |
 | a member of a JSON document (see `documents`) | by msgspec, for many documents at once |
 | the distance of an embedding from a fixed one (see `embeddings`) | by numpy |
+| a cast of a text to a number (see `parsing`) | by numpy, if all texts are plain |
 | uses only one column, which has no numbers: `lower(name) LIKE 'a%'` | by Python, for each of the vector's `values` |
 | a function with a kernel (see `kernels`) | by numpy, unless the kernel declines |
 | a function of a time, and of constants or an interval (see `times`) | by numpy, or once for each day or hour |
@@ -33,7 +34,7 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SqlError
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import ExecutionContext
-from mynode.sql.execution.vectors import documents, embeddings, times
+from mynode.sql.execution.vectors import documents, embeddings, parsing, times
 from mynode.sql.execution.vectors.columns import (
     Batch,
     Mask,
@@ -214,7 +215,10 @@ def _is_for_python(expression: Expression) -> bool:
     if len(columns) > 1 or any(kind_of(column.type) is not None for column in columns):
         return False
     parts = walk(expression) if columns else ()
-    return not any(member_in(each) or embeddings.varying_argument(each) is not None for each in parts)
+    return not any(
+        member_in(each) or parsing.parses_numbers(each) or embeddings.varying_argument(each) is not None
+        for each in parts
+    )
 
 
 # --- values -----------------------------------------------------------------------------------------------------------
@@ -233,6 +237,8 @@ def _value(expression: Expression) -> Evaluate:
             return _of_documents(expression, member)
         case Call() if (ordinal := embeddings.varying_argument(expression)) is not None:
             return _of_embeddings(expression, ordinal)
+        case Call() if parsing.parses_numbers(expression):
+            return _of_texts(expression)
         case Call() | InList() | IsDistinct():
             top, operands = _over_operands(expression)
             compute = _call(top) if isinstance(top, Call) else _compared(top)
@@ -340,6 +346,15 @@ def _of_documents(call: Call, member: Member) -> Evaluate:
         return found or by_python(batch, context)
 
     return run
+
+
+def _of_texts(cast: Call) -> Evaluate:
+    if may_be_long(argument := cast.arguments[0]):
+        return _by_python(cast)
+    operand, by_python = _value(argument), _by_python(cast)
+    return lambda batch, context: (
+        parsing.numbers_of(cast, as_objects(operand(batch, context))) or by_python(batch, context)
+    )
 
 
 def _of_embeddings(call: Call, ordinal: int) -> Evaluate:

@@ -100,7 +100,7 @@ class Keys:
     def spliced(self, fresh: Sequence[bytes], pieces: list[slice]) -> Keys:
         """These pieces of its keys followed by the `fresh` ones, each of which is a piece by itself."""
         data, starts, count = memoryview(self._data), self._starts, len(self)
-        parts = [
+        parts: list[bytes | memoryview] = [
             data[starts[each.start] : starts[each.stop]] if each.stop <= count else fresh[each.start - count]
             for each in pieces
         ]
@@ -175,8 +175,9 @@ def keep(stretch: Stretch, columns: Columns | None, began: int) -> bool:
         }
         content = _Content(layout, {**old, **new})
     layouts = [content.layout, *(each.layout for each in content.columns.values())]
-    parts = [*{id(each.keys): each.keys for each in layouts if each}.values(), *content.columns.values()]
-    return COLUMN_CACHE.keep(stretch, content, sum([each.size_bytes for each in parts]), began)
+    sizes = {id(each.keys): each.keys.size_bytes for each in layouts if each}
+    size_bytes = sum(sizes.values()) + sum([each.size_bytes for each in content.columns.values()])
+    return COLUMN_CACHE.keep(stretch, content, size_bytes, began)
 
 
 def _is(column: _Column | None, vector: Vector) -> bool:
@@ -301,7 +302,7 @@ def _pieces(
     length: int, positions: Sequence[int], were_there: Sequence[bool], are_there: Sequence[bool]
 ) -> list[slice]:
     """The rows afterwards, among the old rows followed by those that were read."""
-    pieces, done, fresh = [], 0, length
+    pieces, done, fresh = list[slice](), 0, length
     for position, was_there, is_there in zip(positions, were_there, are_there, strict=True):
         if done < position:
             pieces.append(slice(done, position))

@@ -105,7 +105,8 @@ class Windows:
 
     def run(self, batches: Iterable[Batch], context: ExecutionContext) -> Iterator[Batch]:
         """The rows, with a column for each call."""
-        keyed, last = self._keys.beside(batches, self._needed, context), None
+        keyed = self._keys.beside(batches, self._needed, context)
+        last: Batch | None = None
         with closing(Held(context.memory, 0)) as held:
             for batch in keyed:
                 keys = Batch(len(batch), batch.vectors(self._partition))
@@ -125,7 +126,8 @@ class Windows:
     def _computed(self, batch: Batch, context: ExecutionContext) -> Iterator[Batch]:
         begins = _begins(Batch(len(batch), batch.vectors(self._partition)))
         peers = begins | _begins(Batch(len(batch), batch.vectors(self._order)))
-        rows, results = _Rows(np.arange(len(batch)), _Runs.of(begins), _Runs.of(peers)), {}
+        rows = _Rows(np.arange(len(batch)), _Runs.of(begins), _Runs.of(peers))
+        results: dict[int, Vector] = {}
         with suppress(SqlError):  # perhaps in a row whose argument nobody needs
             for id_, call, arguments in zip(self._results, self._node.calls, self._arguments, strict=True):
                 pause_if_due()
@@ -173,8 +175,8 @@ def _result(call: WindowCall, arguments: Sequence[Vector], rows: _Rows) -> Vecto
         case "dense_rank":
             return Numbers.of(Kind.INTEGER, peers.numbers - peers.numbers.take(partitions.starts) + 1)
         case "percent_rank":
-            others = np.maximum(partitions.ends - partitions.starts - 1, 1)
-            return Numbers.of(Kind.FLOAT, (peers.starts - partitions.starts) / others)
+            steps = np.maximum(partitions.ends - partitions.starts - 1, 1)
+            return Numbers.of(Kind.FLOAT, (peers.starts - partitions.starts) / steps)
         case "cume_dist":
             return Numbers.of(Kind.FLOAT, (peers.ends - partitions.starts) / (partitions.ends - partitions.starts))
         case "lag" | "lead":

@@ -202,3 +202,15 @@ def test_members_of_documents(type_, more):
         expected = twin(database).rows(sql)
         with vectors_everywhere():
             assert twin(database).rows(sql) == expected, sql
+
+
+@pytest.mark.parametrize("type_", ["smallint", "numeric", "float8"])
+def test_texts_are_cast_to_the_same_numbers(type_):
+    plain = "('007', '7'), ('-12', '-12'), (NULL, NULL), ('-0', '0')"
+    for odd in ("'32767'", "'32768'", "'-0.50'", "'1 2'", "''", "'0.0000000000000001'", "'NaN'"):
+        rows = f"{plain}, ({odd}, {odd if odd[1] in '-03' else 'NULL'})"
+        database = SqlDatabase.after(["CREATE TABLE t (s text, doc jsonb)", f"INSERT INTO t VALUES {rows}"])
+        sql = f"SELECT s::{type_}, doc::{type_} FROM t WHERE s IS DISTINCT FROM 'x'"
+        expected = answer(twin(database), sql)
+        with vectors_everywhere():
+            assert answer(twin(database), sql) == expected, odd
