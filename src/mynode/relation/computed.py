@@ -21,6 +21,8 @@ Compute: TypeAlias = Callable[[Row], Row | None]
 
 Returns None if a partial index does not have the row. Raises the `SqlError` of an expression.
 """
+Narrow: TypeAlias = Callable[[Row, Row], tuple[Row, Row]]
+"""See `IndexExpressions.narrower`."""
 RowTerms: TypeAlias = Callable[[Row], Collection[bytes]]
 """Returns a row's terms for an inverted index as parts of keys, each once, in an order without hash seeds."""
 
@@ -39,6 +41,9 @@ class IndexExpressions(Protocol):
 
     def terms(self, table: Table, index: Index) -> RowTerms:
         """The same for an inverted index."""
+
+    def narrower(self, table: Table, index: Index) -> Narrow:
+        """For an inverted index: from an old and a new row, makes rows with the same changes among fewer terms."""
 
     def inputs(self, table: Table, index: Index) -> Collection[int]:
         """The ordinals of the table's columns on which the entries depend."""

@@ -27,7 +27,7 @@ from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationErr
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
-from mynode.relation.computed import Compute, IndexExpressions, RowTerms, index_expressions
+from mynode.relation.computed import Compute, IndexExpressions, Narrow, RowTerms, index_expressions
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
 from mynode.values.compare import exact
@@ -432,11 +432,12 @@ class DeferrableEntries(IndexEntries):
 class _InvertedEntries(IndexEntries):
     """The entries of an inverted index: one for each term of a row. `postings` searches them."""
 
-    __slots__ = ("_terms",)
+    __slots__ = ("_narrow", "_terms")
 
     def __init__(self, table: Table, index: Index) -> None:
         super().__init__(table, index)
         self._terms: RowTerms | None = None
+        self._narrow: Narrow | None = None
 
     @property
     def terms(self) -> RowTerms:
@@ -484,8 +485,11 @@ class _InvertedEntries(IndexEntries):
 
     def change(self, transaction: Transaction, old: Row, new: Row, row_key: bytes) -> bool:
         """Only the entries that differ are written. During a build, the old row may lack its entries."""
-        if self.index.is_ready and not self.differs(old, new):
-            return False
+        if self.index.is_ready:
+            if not self.differs(old, new):
+                return False
+            self._narrow = self._narrow or self._expressions.narrower(self._table, self.index)
+            old, new = self._narrow(old, new)
         before, after = self.terms(old), self.terms(new)
         self._write(transaction, _without(before, after), row_key, None)
         self._write(transaction, _without(after, before) if self.index.is_ready else after, row_key, row_key)

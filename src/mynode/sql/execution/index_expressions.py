@@ -11,7 +11,7 @@ from typing import Any, Final, NoReturn
 
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.relation.catalog import Catalog
-from mynode.relation.computed import Compute, RowTerms, use_expressions
+from mynode.relation.computed import Compute, Narrow, RowTerms, use_expressions
 from mynode.relation.definitions import is_bound, uses_in
 from mynode.relation.schema import NO_ID, Index, Table
 from mynode.sql.binding.names import current_catalog, use_types
@@ -86,6 +86,9 @@ class _Expressions:
         return self._in_its_catalog(
             table, index, lambda: index_rules.guarded(table, index, bound, compiled, adds=False)
         )
+
+    def narrower(self, table: Table, index: Index) -> Narrow:
+        return self._in_its_catalog(table, index, lambda: inverted.narrower(table, index))
 
     def inputs(self, table: Table, index: Index) -> Collection[int]:
         columns, bound = self._bound(table, index)

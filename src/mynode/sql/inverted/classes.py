@@ -84,3 +84,19 @@ def term_finder(table: Table, index: Index) -> Callable[[Row], Collection[bytes]
         return found
 
     return find
+
+
+def narrower(table: Table, index: Index) -> Callable[[Row, Row], tuple[Row, Row]]:
+    """From an old and a new row, it makes rows whose terms differ in the same way, but are fewer."""
+    narrowed = classes_of(table, index)[0].narrowed
+    if narrowed is None or index.expressions or len(index.columns) > 1:
+        return lambda old, new: (old, new)
+    at = index.columns[0].ordinal
+
+    def narrow(old: Row, new: Row) -> tuple[Row, Row]:
+        if old[at] is None or new[at] is None:
+            return old, new
+        before, after = narrowed(old[at], new[at])
+        return (*old[:at], before, *old[at + 1 :]), (*new[:at], after, *new[at + 1 :])
+
+    return narrow

@@ -16,6 +16,7 @@ from itertools import permutations
 from typing import Final
 
 from mynode.base.limits import PORTION
+from mynode.base.pausing import with_pauses
 from mynode.relation.postings import EVERYTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import Column, Finder, Terms
 from mynode.values import short_json
@@ -26,6 +27,7 @@ from mynode.values.json_texts import keyed_tokens, quoted
 from mynode.values.numeric_keys import encode_numeric
 
 _HASH_BYTES: Final = 8
+_NARROWED_LEVELS: Final = 4
 _RECENT_MEMBERS: Final = 4_096
 _SHORT_CHARS: Final = 100
 """The documents of a table repeat their keys and most of their short values, so these are not hashed again."""
@@ -54,7 +56,7 @@ _recent_member: Final = lru_cache(_RECENT_MEMBERS)(_member)
 
 
 def _terms(document: Jsonb, *, with_keys: bool) -> Iterable[bytes]:
-    """An object has the terms of its members. An update leaves most of these as they were."""
+    """An object has the terms of its members."""
     text = document.text
     if len(text) > PORTION or (members := short_json.members(text)) is None:
         return _walked(text, with_keys)
@@ -86,6 +88,25 @@ def _walked(text: str, with_keys: bool) -> Iterator[bytes]:
             around.append(found)
         else:
             yield found
+
+
+def _narrowed(old: Jsonb, new: Jsonb) -> tuple[Jsonb, Jsonb]:
+    before, after = _differing(old.text, new.text, _NARROWED_LEVELS)
+    return Jsonb(before), Jsonb(after)
+
+
+def _differing(old: str, new: str, levels: int) -> tuple[str, str]:
+    """Two objects without the members that both have. Different members have different paths, and so share no term."""
+    if not levels or (before := short_json.members(old)) is None or (after := short_json.members(new)) is None:
+        return old, new
+    texts: tuple[list[str], list[str]] = [], []
+    for key in with_pauses([key for key in before | after if before.get(key) != after.get(key)]):
+        one, other = str(before.get(key, b""), "utf-8"), str(after.get(key, b""), "utf-8")
+        values = _differing(one, other, levels - 1) if one[:1] == other[:1] == "{" else (one, other)
+        for members, value in zip(texts, values, strict=True):
+            if value:
+                members.append(f"{quoted(key)}: {value}")
+    return f"{{{', '.join(texts[0])}}}", f"{{{', '.join(texts[1])}}}"
 
 
 def _keys(column: Column, keys: tuple[str | None, ...]) -> Iterable[Search]:
@@ -137,7 +158,7 @@ def _class(*, with_keys: bool) -> Terms:
         finders["?", 0] = lambda column, key: column.has(_key(quoted(key)))
         finders["?|", 0] = lambda column, keys: any_of(_keys(column, keys))
         finders["?&", 0] = lambda column, keys: all_of(_keys(column, keys))
-    return Terms(lambda document: _terms(document, with_keys=with_keys), finders)
+    return Terms(lambda document: _terms(document, with_keys=with_keys), finders, narrowed=_narrowed)
 
 
 DOCUMENTS: Final = _class(with_keys=True)

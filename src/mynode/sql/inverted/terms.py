@@ -58,9 +58,11 @@ class Terms(Frozen):
         of_text: a CITEXT has the terms of its text.
         exactly: finds only rows that pass any of these conditions, or else returns a search of infinite size. It is for
             indexes on expressions, which are costly to compute again.
+        narrowed: from an old and a new value, makes smaller ones that lack the same terms, and only terms of both.
     """
 
     of_value: Callable[[Any], Iterable[bytes]]
     finders: Mapping[tuple[str, int], Finder]
     of_text: bool = False
     exactly: Finder | None = None
+    narrowed: Callable[[Any, Any], tuple[Any, Any]] | None = None

@@ -294,3 +294,23 @@ def test_a_list_of_ranges_finds_what_a_scan_finds(numbered, operator, ranges):
     query = "SELECT id FROM t WHERE {} ORDER BY id".format
     condition = f"span {operator} ANY ({ranges})"
     assert numbered.rows(query(condition)) == numbered.rows(query(f"coalesce({condition}, false)"))
+
+
+def random_document(random, depth=0):
+    if depth < 6 and random.random() < 0.75 - depth / 10:
+        return {
+            key: random_document(random, depth + 1) for key in random.sample(("a", "b", 'é": {'), random.randint(1, 2))
+        }
+    if depth < 6 and random.random() < 0.3:
+        return [random_document(random, depth + 2) for _ in range(random.randrange(3))]
+    return random.choice((1, 1.0, 2, "a", "}", None, True, {}, "long" * 5_000))
+
+
+def test_updates_of_documents_leave_the_entries_of_a_new_index():
+    random, database = Random(1), SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT g AS id, '{}'::jsonb AS body FROM generate_series(1, 20) g")
+    database.execute("CREATE INDEX ON t USING gin (body)")
+    for new in ("$1::jsonb", "body || $1::jsonb", "jsonb_build_object('a', body, 'b', $1::jsonb)") * 4:
+        document = json.dumps(random_document(random))
+        database.execute(f"UPDATE t SET body = {new} WHERE id % {random.choice((1, 2, 7))} = 0", (document,))
+        assert check_indexes(database.view) == []
