@@ -84,6 +84,17 @@ class Sql:
         return tuple({*self.names.values(), *(number - 1 for number in numbers)})
 
     @cached_property
+    def is_on_data(self) -> bool:
+        """Whether it reads or changes rows, or calls a procedure."""
+        return isinstance(self.parsed.ast, (ast.DataStatement, ast.Call))
+
+    @cached_property
+    def is_query(self) -> bool:
+        """Whether its main statement is a query."""
+        tree = self.parsed.ast
+        return isinstance(tree.statement if isinstance(tree, ast.WithChanges) else tree, ast.Query)
+
+    @cached_property
     def command(self) -> str:
         """How the statement begins, for errors."""
         words = self.text[:LONGEST_TEXT_SHOWN].upper().split()

@@ -57,7 +57,6 @@ Sink: TypeAlias = Callable[[list[Row], Sequence[str], Sequence[SqlType]], None]
 OPENS: Final = 0
 """As `most`: a query is opened for a cursor, and computes its rows only when `Result.rest` is asked for them."""
 _NO_TABLES: Final[Mapping[str, int]] = {}
-_ON_DATA: Final = ast.DataStatement | ast.Call
 
 
 def _may_have_many_rows(statement: ast.Statement) -> TypeGuard[ast.Query]:
@@ -357,15 +356,14 @@ class Frame:
         transaction, self.context.kept = self.context.transaction, {}  # The statement can outdate what was kept.
         postponed, transaction.postponed = transaction.postponed, None  # They belong to the statement around this one.
         try:
-            parsed = sql.parsed
-            is_data = isinstance(parsed.ast, _ON_DATA)
+            parsed, is_data = sql.parsed, sql.is_on_data
             if is_lasting := is_data and types is self.types and parsed.control is None:
                 ready = self._known_plan(sql, most)
             else:
                 called = None
                 if isinstance(parsed.control, ast.Execute):
                     sql, values, called = self._called(parsed.control, values)
-                    parsed, is_data = sql.parsed, isinstance(sql.parsed.ast, _ON_DATA)
+                    parsed, is_data = sql.parsed, sql.is_on_data
                 if not is_data:
                     self.context.must_stay_undoable()
                 if parsed.control is not None:

@@ -74,7 +74,7 @@ def run(
 ) -> Value:
     """Run a body, or the rest of it after a COMMIT or ROLLBACK. Returns the routine's value; None for a set."""
     frame.begin(layout, arguments, tables, results)
-    start = layout.body.after(arguments.at) if isinstance(arguments, Rest) else layout.body.start
+    start = layout.body.start if isinstance(arguments, tuple) else layout.body.after(arguments.at)
     try:
         if start(frame, frame.values) == RETURNS_VALUE:
             return frame.value
@@ -444,8 +444,7 @@ def _perform(frame: BodyFrame, node: nodes.Perform) -> None:
 
 def _run(frame: BodyFrame, node: nodes.Run) -> None:
     is_static = isinstance(node.query, Sql)
-    tree = node.query.parsed.ast if isinstance(node.query, Sql) else None
-    is_query = isinstance(tree.statement if isinstance(tree, ast.WithChanges) else tree, ast.Query)
+    is_query = isinstance(node.query, Sql) and node.query.is_query
     most = (2 if node.is_strict else 1) if node.targets else None
     if most == 1 and is_static and extra_checks.is_on("too_many_rows", frame.context):
         most = 2

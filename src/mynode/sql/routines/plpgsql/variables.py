@@ -135,7 +135,7 @@ class BodyFrame(Frame):
         """How often a change has copied each array."""
         self._last_row: tuple[Sequence[str], Sequence[SqlType], SqlType] | None = None
         """The names and types of the last whole row that was assigned, and its type. A loop repeats them."""
-        if isinstance(arguments, Rest):
+        if not isinstance(arguments, tuple):
             self.values, self.types = list(arguments.values), list(arguments.types)
             self.declared, self.steps = list(arguments.declared), layout.body.unbound.copy()
             self.resumed_loops, self.resumed_call = list(arguments.loops), arguments.called
