@@ -205,7 +205,7 @@ class Frame:
             kept={},
             routines=running,
         )
-        self.values: list[Value] = []
+        self.values: list[Any] = []
         self.types: list[SqlType] = []
         self.tables: Mapping[str, int] = _NO_TABLES
         self.at = 0, ""

@@ -214,7 +214,8 @@ class BodyFrame(Frame):
         """The routine's value, if it has output parameters."""
         slots = self.layout.outputs
         if len(slots) == 1 and self.instance.routine.kind == "function":
-            return self._whole(slots[0])
+            only: Value = self._whole(slots[0])
+            return only
         return Record(self.instance.result.names, tuple(map(self._whole, slots)))
 
     def as_result(self, value: Value, type_: SqlType) -> Value:
