@@ -16,6 +16,7 @@ ROOT = Path(__file__).parents[2]
 NODES = ("db1", "db2", "db3")
 PROMPTS = {"all": (*NODES, "app"), "db": NODES}
 COMMAND = re.compile(r"^(\w+)# (.*<<EOF\n(?s:.*?)^EOF|.*)\n((?:(?!\w+# |```).*\n)*)", re.MULTILINE)
+PROXY_METRICS = """python -c 'from urllib.request import *; print(urlopen("http://127.0.0.1:5432/metrics").read())'"""
 
 pytestmark = [
     pytest.mark.cluster,
@@ -35,12 +36,14 @@ def test_the_tutorial(tmp_path: Path) -> None:
     assert "pip install" in installation[1], "the machines reach no index, so they use this environment instead"
     store = "mkdir acme-backups; rclone serve s3 . --addr :9000 --auth-key test,test --config '' &> ../store.log &"
     steps = [(PROMPTS.get(prompt, (prompt,)), command) for prompt, command, _ in commands]
+    before, after = (["store"], f"{store} {until_listens(9000)}"), (["app"], PROXY_METRICS)
 
-    _, *printed = machines.run([(["store"], f"{store} {until_listens(9000)}"), *steps], tmp_path, timeout_s=300)
+    _, *printed, metrics = machines.run([before, *steps, after], tmp_path, timeout_s=300)
 
     shown = [output for *_, output in commands]
     assert [output for output, wanted in zip(printed, shown, strict=True) if wanted] == list(filter(None, shown))
     assert shown.count("[('tea',), ('milk',)]\n") == 2
+    assert 'mynode_proxy_replays_total{result="same"} 1.0' in metrics, "the kill met the open transaction"
 
 
 @pytest.mark.skipif(shutil.which("psql") is None, reason="psql is not installed")
