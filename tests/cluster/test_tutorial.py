@@ -25,7 +25,7 @@ pytestmark = [
 
 
 def until_listens(port: int) -> str:
-    return f"until ss -Hltn | grep -q :{port}; do sleep 0.1; done"
+    return f"until ss -Hltn | grep -q :{port}; do sleep 0.2; done"
 
 
 @pytest.mark.skipif(shutil.which("rclone") is None, reason="rclone is not installed")

@@ -33,7 +33,7 @@ _STAND_INS: Final = {
         setting() { sed -n "s|/opt/mynode|$VIRTUAL_ENV|; s/^$1=-\?//p" "/etc/systemd/system/$name.service"; }
         case $1 in
         kill) kill -s "$3" "$(cat "$pid")" ;;
-        stop) touch "$pid.stop"; kill "$(cat "$pid")" || true; while [ -e "$pid" ]; do sleep 0.1; done ;;
+        stop) touch "$pid.stop"; kill "$(cat "$pid")" || true; while [ -e "$pid" ]; do sleep 0.2; done ;;
         enable | start)
             user=$(setting User); user=${user:-nobody}
             for state in $(setting StateDirectory); do install -d -m 700 -o "$user" "/var/lib/$state"; done
@@ -45,7 +45,7 @@ _STAND_INS: Final = {
                 echo $! > "$pid"; [ ! -e "$pid.stop" ] || kill $!
                 wait $! || sleep "$(setting RestartSec)"
             done; rm "$pid") < /dev/null &>> "$MACHINES/services.log" &
-            until ss -Hltn | grep -q .; do sleep 0.1; done ;;
+            until ss -Hltn | grep -q .; do sleep 0.2; done ;;
         esac""",
 }
 
