@@ -30,7 +30,7 @@ from __future__ import annotations
 from collections import OrderedDict
 from collections.abc import Buffer, Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from functools import partial
-from itertools import chain
+from itertools import chain, zip_longest
 from operator import itemgetter
 from struct import Struct
 from typing import Any, Final
@@ -71,6 +71,7 @@ POINTING: Final = 0xDD
 _HEAD: Final = Struct(">IIQ")
 _CONTENT: Final = Struct(">II")
 """The part of the head that depends only on the value."""
+_ARRAY_16: Final = 0xDC
 _ARRAY: Final = Struct(">BI")
 _SLOT: Final = Struct(">I")
 _STAYING_TYPES: Final = SHORT_TYPES | {NUMERIC, TIME, TIMETZ, INTERVAL, INET}
@@ -132,6 +133,27 @@ def _in_slot(pointer: bytes) -> msgspec.Raw:
 
 def _pointing(parts: Sequence[Buffer]) -> bytes:
     return b"".join([_ARRAY.pack(POINTING, len(parts)), *parts])
+
+
+def _keep_pointers(records: Sequence[bytes], old: Sequence[bytes | None]) -> bool:
+    """Whether the records certainly have all pointers of the old ones. It compares whole columns, in C."""
+    if len(found := list(filter(None, old))) < len(old) or max(map(len, found)) > LONGEST_RECORD_BYTES:
+        return False
+    columns = zip(zip_longest(*_decode_all(found)), zip(*_decode_all(records), strict=True), strict=False)
+    return not any(
+        Ext in map(type, before) and before != after and any(map(is_pointer, before)) for before, after in columns
+    )
+
+
+def _tagged_like(record: bytes, old: bytes | None) -> bytes:
+    if old is None or old[0] != POINTING:
+        return record
+    count, start = (int.from_bytes(record[1:3]), 3) if record[0] == _ARRAY_16 else (record[0] & 0x0F, 1)
+    return _ARRAY.pack(POINTING, count) + record[start:]
+
+
+def _decode_all(records: Sequence[bytes]) -> list[list[Any]]:
+    return _decode(array_of(len(records), b"".join(records)))
 
 
 class ValueCache:
@@ -257,6 +279,9 @@ class LongValues:
         self, transaction: Transaction, keys: Sequence[bytes], records: Sequence[bytes], old: Sequence[bytes | None]
     ) -> None:
         is_long = max(map(len, records)) > LONGEST_RECORD_BYTES
+        if not is_long and _keep_pointers(records, old):
+            transaction.writes.put_all(keys, list(map(_tagged_like, records, old)))
+            return
         slots = self._slots if is_long and cluster_version(transaction.view) > PREVIOUS_FORMAT else []
         values: dict[bytes, bytes | None] = {}
         short = [
@@ -344,7 +369,7 @@ class LongValues:
             return []
         found: list[dict[int, bytes]] = [{} for _ in records]
         pointing = [at for at, record in enumerate(records) if record[0] == POINTING]
-        rows = _decode(array_of(len(pointing), b"".join(map(records.__getitem__, pointing))))
+        rows = _decode_all([records[at] for at in pointing])
         for slot in slots:
             for at, row in zip(pointing, rows, strict=True):
                 if slot < len(row) and type(value := row[slot]) is Ext and value.code == POINTER_CODE:

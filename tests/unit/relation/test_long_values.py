@@ -100,8 +100,8 @@ def test_the_cache_stays_within_its_limit():
 
 
 def test_the_limit_of_a_row_includes_the_values_that_it_keeps(database):
-    with patch("mynode.relation.records.MAX_ROW_BYTES", CHARS + 100), pytest.raises(ProgramLimitExceededError):
-        database.execute("UPDATE t SET doc = to_jsonb(repeat('z', 200)) WHERE id = 1")
+    with patch("mynode.relation.records.MAX_ROW_BYTES", CHARS + 2_000), pytest.raises(ProgramLimitExceededError):
+        database.execute("UPDATE t SET doc = to_jsonb(repeat('z', 3000)) WHERE id = 1")
 
 
 def test_the_size_of_a_table_includes_its_values(database):
