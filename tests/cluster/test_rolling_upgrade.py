@@ -38,6 +38,8 @@ KEYS = (
 """Their rules have changed since the release. Each has a unique index."""
 PERSON = """INSERT INTO person SELECT 'Maß ' || n, 'c' || n, n + 0.1, to_timestamp(1e9 + 1e6 * n), ? || n
     FROM (SELECT ?::integer) AS given (n)"""
+LETTER = "Dear reader, " * 1_000
+"""The release cannot read a value that is stored apart from its row."""
 IN_DOUBT = "٣"
 """The release took it for a digit."""
 
@@ -51,7 +53,9 @@ async def check_people(cluster, upgraded, numbers):
         for session in sessions.values():
             async with session.transaction():
                 await session.execute(PERSON, ("+47 ", next(numbers)))
+                await session.execute("UPDATE letter SET n = n + 1")
         for node, session in sessions.items():
+            assert (await session.execute("SELECT body FROM letter")).rows == [(LETTER,)]
             for column in ("name", "code", "weight", "at", "phone"):
                 duplicates = f"INSERT INTO person ({column}) SELECT {column} FROM person WHERE phone LIKE '+%'"
                 async with session.transaction():
@@ -99,6 +103,8 @@ async def test_a_mixed_cluster_works(tmp_path: Path) -> None:
             await client.execute("CREATE TABLE t (id SERIAL PRIMARY KEY, name TEXT CHECK (name <> ''), n INTEGER)")
             await client.execute("CREATE UNIQUE INDEX ON t (lower(name))")
             await client.execute(f"CREATE TABLE person ({COLUMNS})")
+            await client.execute("CREATE TABLE letter (n INTEGER, body TEXT)")
+            await client.execute("INSERT INTO letter VALUES (0, ?)", (LETTER,))
             for key in KEYS:
                 await client.execute(f"CREATE UNIQUE INDEX ON person ({key})")
             numbers = count(1)
