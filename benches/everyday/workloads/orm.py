@@ -5,6 +5,8 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import Final
 
+from psycopg import ClientCursor
+
 from benches.everyday.data import scattered, series
 from benches.everyday.system import System
 
@@ -24,6 +26,15 @@ def second_request(db: System) -> None:
     _nth_request(db, 1)
 
 
+def first_with_literals(db: System) -> None:
+    """The driver writes the values into the text, as Django's does."""
+    _nth_request(db, 0, has_literals=True)
+
+
+def second_with_literals(db: System) -> None:
+    _nth_request(db, 1, has_literals=True)
+
+
 def warm_request(db: System) -> None:
     _nth_request(db, 6, runs=4)
 
@@ -35,15 +46,15 @@ def many_shapes(db: System) -> None:
         _visit_all(db)
 
 
-def _nth_request(db: System, earlier: int, runs: int = 1) -> None:
+def _nth_request(db: System, earlier: int, runs: int = 1, *, has_literals: bool = False) -> None:
     db.need(_models)
-    first = 100 + 50 * earlier + 5 * db.round
+    first = 100 + 50 * earlier + 100 * has_literals + 5 * db.round
     views = range(first, first + 5)
     for view in [*views] * earlier:
-        _request(db, view)
+        _request(db, view, has_literals=has_literals)
     with db.timed():
         for view in [*views] * runs:
-            _request(db, view)
+            _request(db, view, has_literals=has_literals)
 
 
 def _visit_all(db: System) -> None:
@@ -56,10 +67,13 @@ def _visit_all_twice(db: System) -> None:
     _visit_all(db)
 
 
-def _request(db: System, view: int) -> None:
-    with db.connection.transaction():
+def _request(db: System, view: int, *, has_literals: bool = False) -> None:
+    with db.connection.transaction(), ClientCursor(db.connection) as cursor:
         for sql, *parameters in _statements(db, view):
-            db.ask(sql, *parameters)
+            if has_literals:
+                db.ask(cursor.mogrify(str(sql), parameters))
+            else:
+                db.ask(sql, *parameters)
 
 
 def _statements(db: System, view: int) -> Iterator[tuple[object, ...]]:

@@ -166,13 +166,13 @@ class Cache[Key: Hashable, Entry]:
 
 
 def cached[Key: Hashable, Result](
-    bytes_per_char: int, chars: Callable[[Key], int], *, only_repeated: bool = False
+    bytes_per_char: int, chars: Callable[[Key], int], *, is_one_off: Callable[[Key], bool] | None = None
 ) -> Callable[[Callable[[Key], Result]], Callable[[Key], Result]]:
     """Keeps the results of a function in a `Cache`, except None.
 
     Args:
         chars: the length of a key, in any unit for which a result takes `bytes_per_char`.
-        only_repeated: keep a result only when its key comes again. For cheap functions, of which most keys come once.
+        is_one_off: tells the keys that mostly come only once. Their results are kept only if they come again.
     """
 
     def decorate(compute: Callable[[Key], Result]) -> Callable[[Key], Result]:
@@ -189,7 +189,7 @@ def cached[Key: Hashable, Result](
         def get(key: Key) -> Result:
             if (result := cache.get(key)) is None:
                 result = compute(key)
-                if result is not None and (not only_repeated or is_repeated(key)):
+                if result is not None and (is_one_off is None or not is_one_off(key) or is_repeated(key)):
                     cache.put(key, chars(key), result)
             return result
 

@@ -394,7 +394,11 @@ def _only_statement(sql: str) -> tuple[int, str] | None:
     return (len(sql) - len(text), text.rstrip()) if text[:1].isalpha() else None
 
 
-@cached(6, len, only_repeated=True)
+def _lacks_parameters(parse: bytes) -> bool:
+    return b"$1" not in parse
+
+
+@cached(6, len, is_one_off=_lacks_parameters)
 def _parsed(parse: bytes) -> Statement | None:
     """The statement for the bytes of a `Parse` after its name. All clients share it, only to keep its codec."""
     match whole_requests(message(b"P", b"\0" + parse)):
@@ -403,7 +407,7 @@ def _parsed(parse: bytes) -> Statement | None:
     return None
 
 
-@cached(8, lambda described: len(described[0]), only_repeated=True)
+@cached(8, lambda described: len(described[0]), is_one_off=lambda described: _lacks_parameters(described[0]))
 def _described(described: tuple[bytes, tuple[SqlType, ...], tuple[ColumnInfo, ...], object]) -> tuple[Statement, bytes]:
     """Like `_parsed`, with a description. Also returns the replies to a `Describe` of the statement."""
     parse, types, columns, _origins = described

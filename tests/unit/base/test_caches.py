@@ -40,7 +40,7 @@ def test_only_unused_entries_expire(small_budget) -> None:
 
 
 def test_keys_that_come_once_can_be_left_out(small_budget) -> None:
-    split = cached(1, len, only_repeated=True)(str.split)
+    split = cached(1, len, is_one_off=bool)(str.split)
     assert [split(f"a {number}") for number in range(2)] == [["a", "0"], ["a", "1"]]
     assert small_budget.kept_bytes == 0
     assert split("a 0") is split("a 0")
