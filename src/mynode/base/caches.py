@@ -166,7 +166,7 @@ class Cache[Key: Hashable, Entry]:
 
 
 def cached[Key: Hashable, Result](
-    bytes_per_char: int, chars: Callable[[Key], int], *, is_one_off: Callable[[Key], bool] | None = None
+    bytes_per_char: int, chars: Callable[[Any], int], *, is_one_off: Callable[[Any], bool] | None = None
 ) -> Callable[[Callable[[Key], Result]], Callable[[Key], Result]]:
     """Keeps the results of a function in a `Cache`, except None.
 
