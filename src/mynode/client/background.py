@@ -6,16 +6,16 @@ import os
 import threading
 import weakref
 from collections.abc import Awaitable, Callable, Iterable, Sequence
-from concurrent.futures import CancelledError, Future
+from concurrent.futures import CancelledError, Future, wait
 from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import copy_context
+from dataclasses import dataclass, field
 from functools import cache, partial
-from typing import Final
+from typing import Final, cast
 
 import trio
 
 from mynode.base.errors import ClientClosedError, InvariantViolation, MyNodeError
-from mynode.base.invariant import unreachable
 from mynode.base.process.forks import Owner
 from mynode.client.client import Client
 from mynode.client.execute_many import Repetition
@@ -31,50 +31,24 @@ CANCEL_TIMEOUT_S: Final = 2.0
 """How long an interrupted caller waits for its statement to end."""
 
 
+@dataclass(slots=True, eq=False)
 class _Call[T]:
-    """Work that a caller's thread hands to the loop's thread. It is answered exactly once.
+    """Work that a caller's thread hands to the loop's thread; `answer` is set exactly once."""
 
-    A `Future` would do, but waiting for one takes several times as long as waiting for a lock.
-    """
-
-    __slots__ = ("_outcome", "_unanswered", "scope", "work")
-
-    def __init__(self, work: Callable[[Session], Awaitable[T]]) -> None:
-        self.work = work
-        self.scope = trio.CancelScope()
-        self._outcome: tuple[T] | Exception | None = None
-        self._unanswered = threading.Lock()
-        self._unanswered.acquire()
+    work: Callable[[Session], Awaitable[T]]
+    answer: Future[T] = field(default_factory=Future)
+    scope: trio.CancelScope = field(default_factory=trio.CancelScope)
 
     async def run(self, session: Session) -> None:
-        """Do the work, in the loop's thread, and answer."""
-        outcome: tuple[T] | Exception | None = None
+        """Do the work, in the loop's thread, and set the answer."""
         try:
             with self.scope:
-                outcome = (await self.work(session),)
+                self.answer.set_result(await self.work(session))
         except Exception as error:  # raised again in the caller's thread
-            outcome = error
+            self.answer.set_exception(error)
         finally:
-            if outcome is None:
-                outcome = ClosedUnansweredError("the connection was closed while the statement ran")
-            self.answer(outcome)
-
-    def answer(self, outcome: tuple[T] | Exception) -> None:
-        """Wake the caller."""
-        self._outcome = outcome
-        self._unanswered.release()
-
-    def wait(self, timeout_s: float = -1) -> None:
-        """Until the answer. One thread waits at a time."""
-        if self._outcome is None:
-            self._unanswered.acquire(timeout=timeout_s)
-
-    def result(self) -> T:
-        """Wait, and return or raise what the work did."""
-        self.wait()
-        if isinstance(self._outcome, Exception):
-            raise self._outcome
-        return (self._outcome or unreachable("an answered call has an outcome"))[0]
+            if not self.answer.done():
+                self.answer.set_exception(ClosedUnansweredError("the connection was closed while the statement ran"))
 
 
 class BackgroundSession:
@@ -100,7 +74,7 @@ class BackgroundSession:
         self.owner = Owner()
         self._connect = connect
         self._lock = threading.Lock()
-        self._wait_for_interrupted: Callable[[], None] | None = None
+        self._interrupted: Future[object] | None = None
         self._scope = trio.CancelScope()
         self._session: Session | None = None
         self._nursery: trio.Nursery | None = None
@@ -188,20 +162,20 @@ class BackgroundSession:
         call = _Call(work)
         token = self._token.result()
         with self._lock:
-            if self._wait_for_interrupted is not None:
-                self._wait_for_interrupted()
-                self._wait_for_interrupted = None
+            if self._interrupted is not None:
+                wait([self._interrupted])
+                self._interrupted = None
             try:  # one block for both lines, as Ctrl-C may come between them
                 token.run_sync_soon(self._begin, call)
-                return call.result()
+                return call.answer.result()
             except trio.RunFinishedError:
                 error = self._error_when_ended()
                 raise error from error.__cause__
             except KeyboardInterrupt:
-                self._wait_for_interrupted = call.wait
+                self._interrupted = cast("Future[object]", call.answer)
                 with suppress(trio.RunFinishedError):
                     token.run_sync_soon(call.scope.cancel)
-                    call.wait(CANCEL_TIMEOUT_S)
+                    wait([call.answer], CANCEL_TIMEOUT_S)
                 raise
 
     def _error_when_ended(self) -> MyNodeError:
@@ -244,7 +218,7 @@ class BackgroundSession:
 
     def _begin[T](self, call: _Call[T]) -> None:
         if self._nursery is None or self._session is None:
-            call.answer(ClientClosedError("the connection is closed"))
+            call.answer.set_exception(ClientClosedError("the connection is closed"))
         else:
             # Trio calls this outside any task. New tasks need the client's context, by which links find the event loop.
             self._context.run(self._nursery.start_soon, call.run, self._session)
