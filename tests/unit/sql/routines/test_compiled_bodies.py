@@ -84,6 +84,14 @@ def test_a_procedure_goes_on_inside_its_loops_after_a_commit(session, monkeypatc
     assert result(session, "n int; r record;", statements) == "15 25 27 35 "
 
 
+def test_many_commits_do_not_compile_the_whole_rest_each(session, monkeypatch):
+    sources, function = [], PythonSource.function
+    monkeypatch.setattr(PythonSource, "function", lambda self, text: sources.append(text) or function(self, text))
+    monkeypatch.setattr(compiler, "_MOST_STATEMENTS", 4)
+    assert result(session, "", "COMMIT; " * 60 + "s := 'done';") == "done"
+    assert len(sources) < 4 * 60
+
+
 def test_an_array_that_changes_in_place_is_still_a_value(session):
     statements = """FOR i IN 1..60 LOOP
         a := a || i; a[1] := a[i] + cardinality(a);

@@ -24,7 +24,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
 from functools import partial
-from itertools import batched, count
+from itertools import batched
 from typing import Final
 
 from mynode.base.frozen import Frozen, replace
@@ -50,23 +50,26 @@ class CompiledBody:
         unbound: the steps with which a call begins if no other call has bound them.
     """
 
-    __slots__ = ("_numbers", "_rests", "program", "start", "unbound")
+    __slots__ = ("_parts", "_rests", "_sites", "program", "start", "unbound")
 
     def __init__(self, program: nodes.Program) -> None:
         self.program = program
-        writer = _Writer(program, {})
-        self.start = writer.entry((program.block,))
-        self._numbers = {key: number for key, (number, _) in writer.sites.items()}
-        self.unbound = steps.unbound([site for _, site in writer.sites.values()])
+        self._sites: _Sites = {}
+        self._parts: _Parts = {}
         self._rests: dict[int, runtime.Part] = {}
+        self.start = self._function((program.block,))
+        self.unbound = steps.unbound([site for _, site in self._sites.values()])
 
     def after(self, suspended: nodes.Statement) -> runtime.Part:
         """The function for the rest of the body, after a COMMIT or ROLLBACK in this statement; see `segments`."""
         if id(suspended) not in self._rests:
             rest = _rest((self.program.block,), suspended)
             assert rest is not None
-            self._rests[id(suspended)] = _Writer(self.program, self._numbers).entry(rest)
+            self._rests[id(suspended)] = self._function(rest)
         return self._rests[id(suspended)]
+
+    def _function(self, statements: nodes.Statements) -> runtime.Part:
+        return _Writer(self.program, self._sites, self._parts).part(statements).run
 
 
 def _rest(statements: nodes.Statements, suspended: nodes.Statement) -> nodes.Statements | None:
@@ -86,6 +89,20 @@ def _rest(statements: nodes.Statements, suspended: nodes.Statement) -> nodes.Sta
             rest = (nodes.RestOfLoop(node, rest, line=node.line),)
         return rest + statements[ordinal + 1 :]
     return None
+
+
+class _Compiled(Frozen):
+    """A function, the jumps that can leave it, and the statements from which it was written."""
+
+    run: Callable[..., int | None]
+    leaving: frozenset[int]
+    statements: nodes.Statements
+
+
+type _Sites = dict[Sql | int, tuple[int, steps.Site]]
+"""The steps with their numbers, by their expressions or by the slots that they declare."""
+type _Parts = dict[object, _Compiled]
+"""The functions by the ids of their statements. The rests of a body share most of them."""
 
 
 class _Destination(Frozen):
@@ -133,7 +150,7 @@ class _Function:
             self.leaving.add(number)
         self.add(self.own.get(number, f"return {number}"))
 
-    def call(self, text: str, *called: _Function) -> None:
+    def call(self, text: str, *called: _Compiled) -> None:
         """Add a call that runs these functions, and take up their jumps."""
         jumps = {number for each in called for number in each.leaving}
         if not jumps:
@@ -147,42 +164,37 @@ class _Function:
 
 
 class _Writer:
-    """Writes the functions for some statements of a body.
+    """Writes the functions for some statements of a body. It adds to `sites` and `parts`."""
 
-    Args:
-        numbers: those of the steps, if the whole body has been written before.
-
-    Attributes:
-        sites: otherwise the steps that it has numbered, by their expressions or by the slots that they declare.
-    """
-
-    def __init__(self, program: nodes.Program, numbers: dict[Sql | int, int]) -> None:
-        self._variables = program.variables
+    def __init__(self, program: nodes.Program, sites: _Sites, parts: _Parts) -> None:
+        self._variables, self._sites, self._parts = program.variables, sites, parts
         self._source = PythonSource()
         self._name = self._source.global_name
-        self._numbers = numbers
-        self.sites: dict[Sql | int, tuple[int, steps.Site]] = {}
         self._destinations: list[_Destination] = []
-        self._jumps = count(runtime.RETURNS + 1)
 
-    def entry(self, statements: nodes.Statements) -> runtime.Part:
-        return self._compiled(self._part(statements))
+    def part(self, statements: nodes.Statements) -> _Compiled:
+        """The function that runs these statements."""
+        if (key := tuple(map(id, statements))) not in self._parts:
+            self._statements(statements, function := _Function())
+            self._parts[key] = self._compiled(function, statements)
+        return self._parts[key]
 
-    def _compiled(self, function: _Function, parameters: str = "x, p") -> Callable[..., int | None]:
-        return self._source.function("\n".join((f"def f({parameters}):", " pause_if_due()", *function.lines)))
+    def _compiled(self, function: _Function, statements: nodes.Statements = (), more: str = "") -> _Compiled:
+        source = "\n".join((f"def f(x, p{more}):", " pause_if_due()", *function.lines))
+        return _Compiled(self._source.function(source), frozenset(function.leaving), statements)
 
-    def _part(self, statements: nodes.Statements) -> _Function:
-        self._statements(statements, function := _Function())
-        return function
+    def _call(self, called: _Compiled, out: _Function) -> None:
+        out.call(f"{self._name(called.run)}(x, p)", called)
 
-    def _call(self, called: _Function, out: _Function) -> None:
-        out.call(f"{self._name(self._compiled(called))}(x, p)", called)
+    def _enter(self, label: str | None, *, is_loop: bool) -> _Destination:
+        """Begin a loop or a labelled block. Its jumps are numbered by its depth, and so are the same in each rest."""
+        first = runtime.RETURNS + 1 + 2 * len(self._destinations)
+        self._destinations.append(_Destination(label, first, first + 1 if is_loop else None))
+        return self._destinations[-1]
 
     def _number(self, site: steps.Site) -> int:
         key = site.slot if isinstance(site, steps.Declaration) else site.sql
-        if key in self._numbers:
-            return self._numbers[key]
-        return self.sites.setdefault(key, (len(self.sites), site))[0]
+        return self._sites.setdefault(key, (len(self._sites), site))[0]
 
     def _step(self, site: steps.Site) -> str:
         return f"x.steps[{self._number(site)}](x, p)"
@@ -194,11 +206,13 @@ class _Writer:
 
     def _statements(self, statements: nodes.Statements, out: _Function) -> None:
         if len(statements) > _MOST_STATEMENTS:
-            size = max(_MOST_STATEMENTS, -(-len(statements) // _MOST_STATEMENTS))
-            for portion in batched(statements, size, strict=False):
-                self._call(self._part(portion), out)
+            size = _MOST_STATEMENTS
+            while size * _MOST_STATEMENTS < len(statements):
+                size *= _MOST_STATEMENTS
+            for end in reversed(range(len(statements), 0, -size)):  # Counted from the end, a rest has the same parts.
+                self._call(self.part(statements[max(end - size, 0) : end]), out)
         elif statements and out.is_full:
-            self._call(self._part(statements), out)
+            self._call(self.part(statements), out)
         else:
             for statement in statements:
                 self._statement(statement, out)
@@ -208,7 +222,7 @@ class _Writer:
             self._block(node, out)
             return
         if isinstance(node, nodes.If) and out.is_full:
-            self._call(self._part((node,)), out)
+            self._call(self.part((node,)), out)
             return
         out.add(_place(node))
         match node:
@@ -254,30 +268,29 @@ class _Writer:
         inner = out
         if node.label is not None:
             inner = _Function()
-            self._destinations.append(destination := _Destination(node.label, next(self._jumps), None))
-            inner.own[destination.exit] = "return None"
+            inner.own[self._enter(node.label, is_loop=False).exit] = "return None"
         self._statements(tuple(nodes.Declare(slot, line=self._variables[slot].line) for slot in node.declared), inner)
         if node.handlers:
-            parts = [self._part(body) for body in nodes.bodies_of(node)]
-            body, *handlers = map(self._compiled, parts)
+            parts = [self.part(body) for body in nodes.bodies_of(node)]
+            body, *handlers = [each.run for each in parts]
             inner.add(_place(node))
             inner.call(f"{self._name(partial(runtime.guarded, node, body, handlers))}(x)", *parts)
         else:
             self._statements(node.body, inner)
         if inner is not out:
             self._destinations.pop()
-            self._call(inner, out)
+            self._call(self._compiled(inner), out)
 
     def _if(self, node: nodes.If, out: _Function) -> None:
         if node.operand is not None:
             out.add(self._step(steps.Operand(node.operand[1], node.operand[0])))
         if len(node.branches) > _MOST_BRANCHES:
-            groups: list[_Function] = []
+            groups: list[_Compiled] = []
             for branches in batched(node.branches, _MOST_BRANCHES, strict=False):
-                groups.append(group := _Function())
-                self._branches(branches, group)
+                self._branches(branches, group := _Function())
                 group.add("else: return no_branch")
-            found = f"{self._name(first_branch)}({self._name(list(map(self._compiled, groups)))}, x, p)"
+                groups.append(self._compiled(group))
+            found = f"{self._name(first_branch)}({self._name([each.run for each in groups])}, x, p)"
             with out.under(f"if (j := {found}) is not no_branch:"):
                 out.call("j", *groups)
         elif node.branches:
@@ -293,11 +306,10 @@ class _Writer:
             with out.under(f"{'elif' if ordinal else 'if'} {self._is_true(condition)}:"):
                 self._statements(body, out)
 
-    def _loop(self, node: nodes.AnyLoop, rest: nodes.Statements | None, out: _Function) -> None:
-        """Write a loop. If it was suspended, it begins with the `rest` of that round."""
-        rounds, end, next_round = _Function(), next(self._jumps), next(self._jumps)
-        rounds.own = {end: "break", next_round: "continue"}
-        self._destinations.append(_Destination(node.label, end, next_round))
+    def _rounds(self, node: nodes.AnyLoop, rest: nodes.Statements | None) -> _Compiled:
+        """The function that runs a loop. If that was suspended, it begins with the `rest` of that round."""
+        rounds, end = _Function(), self._enter(node.label, is_loop=True).exit
+        rounds.own = {end: "break", end + 1: "continue"}
         rounds.add(f"n = {_ROUNDS_PER_PAUSE}")
         if rest is not None:
             with rounds.under("for _ in (0,):"):  # A `break` in it skips the `else`.
@@ -311,6 +323,12 @@ class _Writer:
                 rounds.add(_place(node), f"if not {self._is_true(node.condition)}: break")
             self._statements(node.body, rounds)
         self._destinations.pop()
+        return self._compiled(rounds, more="" if isinstance(node, nodes.Loop) else ", items")
+
+    def _loop(self, node: nodes.AnyLoop, rest: nodes.Statements | None, out: _Function) -> None:
+        if rest is None and id(node) not in self._parts:
+            self._parts[id(node)] = self._rounds(node, None)
+        rounds = self._parts[id(node)] if rest is None else self._rounds(node, rest)
         if isinstance(node, nodes.Loop):
             self._call(rounds, out)
             return
@@ -320,8 +338,7 @@ class _Writer:
                 if bound is not None:
                     value = self._step(steps.Conversion(bound, AS_INTEGER))
                     arguments += f", {self._name(runtime.not_null)}({value}, '{what} of FOR loop')"
-        function = self._name(self._compiled(rounds, "x, p, items"))
-        out.call(f"{self._name(run)}(x, {self._name(node)}, {function}{arguments})", rounds)
+        out.call(f"{self._name(run)}(x, {self._name(node)}, {self._name(rounds.run)}{arguments})", rounds)
 
 
 def _place(node: nodes.Statement) -> str:
