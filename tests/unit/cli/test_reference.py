@@ -29,7 +29,7 @@ def commands(name: str, command: Any) -> Iterator[tuple[str, Any]]:
 def row(parameter: Any, hint: object) -> str:
     meaning = parameter.help or ""
     if parameter.param_type_name == "argument":
-        return f"| `{argument(parameter)}` | {meaning} | |"
+        return f"| `{argument(parameter).replace('|', r'\|')}` | {meaning} | |"
     if get_origin(hint) is Literal:
         meaning += " One of " + ", ".join(f"`{choice}`" for choice in get_args(hint)) + "."
     if parameter.envvar:
