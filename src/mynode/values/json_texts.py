@@ -41,10 +41,7 @@ _PORTION: Final = _CHARACTERS + "{0,4096}+"
 """A run of string characters with few enough escapes to be matched without a pause."""
 _NUMBER: Final = r"-?(?:0|[1-9][0-9]*+)(?>(?:\.[0-9]++)?)(?>(?:[eE][+-]?[0-9]++)?)"
 _TOKEN: Final = re.compile(rf"{_SPACE}([{{}}\[\],:]|\"{_PORTION}\"|(?:{_NUMBER}|true|false|null)(?![\w.]))")
-_VALID_STRING: Final = r'"[^"\\]*+(?:\\.[^"\\]*+)*+"'
-_VALID_PART: Final = rf'{_VALID_STRING}|[][{{}}]|[^][{{}}\s,:"]++'
-_VALID_TOKEN: Final = re.compile(rf"({_VALID_PART})(\s*+:)?")
-_KEYED_TOKEN: Final = re.compile(rf"(?:({_VALID_STRING}): )?({_VALID_PART})")
+_VALID_TOKEN: Final = re.compile(r'("[^"\\]*+(?:\\.[^"\\]*+)*"|[][{}]|[^][{}\s,:"]++)(\s*+:)?')
 _INVALID_TOKEN: Final = re.compile(r"-?[0-9]+(?:\.[0-9]*)?(?:[eE][+-]?[0-9]*)?\w*|-?\w+|.", re.DOTALL)
 _INVALID_STRING: Final = re.compile(rf'"{_CHARACTERS}*+(\\u|\\.|[\x00-\x1f])?')
 _CHARACTERS_AT_ONCE: Final = re.compile(_PORTION)
@@ -79,14 +76,6 @@ def tokens(text: str) -> Iterator[tuple[str, bool]]:
     if len(text) <= PORTION and short_json.is_valid(text):
         return with_pauses([(token, bool(colon)) for token, colon in _VALID_TOKEN.findall(text)])
     return _checked_tokens(text)
-
-
-def keyed_tokens(text: str) -> Iterable[tuple[str, str]]:
-    """The other `tokens` of a canonical document, each after its key, or after an empty string if it has none."""
-    if len(text) <= PORTION:
-        return with_pauses(_KEYED_TOKEN.findall(text))
-    found = tokens(text)
-    return ((token, next(found)[0]) if is_key else ("", token) for token, is_key in found)
 
 
 def _checked_tokens(text: str) -> Iterator[tuple[str, bool]]:

@@ -12,25 +12,26 @@ from collections.abc import Iterable, Iterator
 from decimal import Decimal
 from functools import lru_cache
 from hashlib import blake2b
-from itertools import permutations
+from itertools import permutations, repeat
 from typing import Final
 
-from mynode.base.limits import PORTION
-from mynode.base.pausing import with_pauses
+from msgspec import json
+
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.relation.postings import EVERYTHING, Search, all_of, any_of
 from mynode.sql.inverted.terms import Column, Finder, Terms
 from mynode.values import short_json
 from mynode.values.arrays import elements
 from mynode.values.documents import Jsonb
 from mynode.values.json_paths import Node, parsed
-from mynode.values.json_texts import keyed_tokens, quoted
+from mynode.values.json_texts import quoted, tokens
 from mynode.values.numeric_keys import encode_numeric
 
 _HASH_BYTES: Final = 8
 _NARROWED_LEVELS: Final = 4
-_RECENT_MEMBERS: Final = 4_096
-_SHORT_CHARS: Final = 100
-"""The documents of a table repeat their keys and most of their short values, so these are not hashed again."""
+_RECENT: Final = 2_048
+"""The documents of a table repeat their keys and most of their numbers, so these are not hashed again."""
+_SHORT_CHARS: Final = 2_048
 
 
 def _step(path: bytes, part: bytes) -> bytes:
@@ -46,48 +47,56 @@ def _key(token: str) -> bytes:
     return b"k" + token.encode()
 
 
-def _member(parent: bytes, key: str, token: str) -> bytes:
-    """The path of an array or object, or the term of a scalar. It has this key, if any, below the path `parent`."""
-    path = _step(parent, key.encode()) if key else parent
-    return path if token in "[{" else _scalar(path, token)
-
-
-_recent_member: Final = lru_cache(_RECENT_MEMBERS)(_member)
-
-
 def _terms(document: Jsonb, *, with_keys: bool) -> Iterable[bytes]:
-    """An object has the terms of its members."""
-    text = document.text
-    if len(text) > PORTION or (members := short_json.members(text)) is None:
-        return _walked(text, with_keys)
-    terms: list[bytes] = []
-    for key, raw in members.items():
-        is_short = len(key) + len(raw) <= _SHORT_CHARS
-        terms += (_recent_terms if is_short else _terms_of_member)(key, bytes(raw), with_keys)
+    """msgspec reads a short object in a fraction of the time that its tokens take."""
+    if len(document.text) > _SHORT_CHARS or type(top := short_json.value_of(document.text)) is not dict:
+        return _of_tokens(document.text, with_keys=with_keys)
+    terms, waiting = list(map(_recent_key, top)) if with_keys else [], [(b"", top)]
+    for path, value in waiting:  # The list grows during the loop.
+        for key, part in value.items() if type(value) is dict else zip(repeat(None), value):
+            own = path if key is None else _recent_path(path, key)
+            if (type_ := type(part)) is dict or type_ is list:
+                waiting.append((own, part))
+            elif type_ is str:
+                terms.append(_scalar(own, quoted(part)))
+            else:
+                terms.append(_recent_scalar(own, json.encode(part)))
     return terms
 
 
-def _terms_of_member(key: str, value: bytes, with_keys: bool) -> tuple[bytes, ...]:
-    return tuple(_walked(f"{{{quoted(key)}: {value.decode()}}}", with_keys))
+@lru_cache(_RECENT)
+def _recent_key(key: str) -> bytes:
+    return _key(quoted(key))
 
 
-_recent_terms: Final = lru_cache(_RECENT_MEMBERS)(_terms_of_member)
+@lru_cache(_RECENT)
+def _recent_path(parent: bytes, key: str) -> bytes:
+    return _step(parent, quoted(key).encode())
 
 
-def _walked(text: str, with_keys: bool) -> Iterator[bytes]:
-    around, is_object = [b""], text[0] == "{"
+@lru_cache(_RECENT)
+def _recent_scalar(path: bytes, token: bytes) -> bytes:
+    pause_if_due()
+    return _scalar(path, token.decode())
+
+
+def _of_tokens(text: str, *, with_keys: bool) -> Iterator[bytes]:
+    around = [b""]
     """The paths of the open arrays and objects."""
-    for key, token in keyed_tokens(text):
-        if token in "]}":
+    path = b""
+    for token, is_key in tokens(text):
+        if token in ("[", "{"):
+            around.append(path)
+        elif token in ("]", "}"):
             around.pop()
-            continue
-        if with_keys and len(around) <= 2 and (name := key if is_object else token).startswith('"'):
-            yield _key(name)
-        found = (_recent_member if len(key) + len(token) <= _SHORT_CHARS else _member)(around[-1], key, token)
-        if token in "[{":
-            around.append(found)
+            path = around[-1]
         else:
-            yield found
+            if with_keys and len(around) <= 2 and token[0] == '"' and (is_key or text[0] != "{"):
+                yield _key(token)
+            if is_key:
+                path = _step(around[-1], token.encode())
+            else:
+                yield _scalar(path, token)
 
 
 def _narrowed(old: Jsonb, new: Jsonb) -> tuple[Jsonb, Jsonb]:
