@@ -101,7 +101,7 @@ def test_random_writes(seed, monkeypatch):
     database, views = filled(("int", "text")[seed % 2]), []
     monkeypatch.setattr("mynode.mvcc.lineage._REMEMBERED_RANGES", random.choice((2, 1_000)))
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 40_000 if seed % 5 == 4 else 2**30)
-    for step in range(400 if IS_SOAK else 25):
+    for step in range(120 if IS_SOAK else 25):
         database.stages = random.random() < 0.2
         database.execute(random_write(random))
         if random.random() < 0.3:

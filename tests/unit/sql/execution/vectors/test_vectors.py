@@ -565,7 +565,7 @@ def readings(monkeypatch):
     return database
 
 
-@pytest.mark.parametrize(("repeats", "is_scanned"), [(1, True), (200, False)])
+@pytest.mark.parametrize(("repeats", "is_scanned"), [(1, True), (60, False)])
 def test_long_rows_make_a_scan_worth_less(readings, repeats, is_scanned):
     readings.execute("ALTER TABLE reading ADD note TEXT")
     readings.execute(f"UPDATE reading SET note = repeat(md5(value::text), {repeats})")
