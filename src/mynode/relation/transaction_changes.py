@@ -183,7 +183,7 @@ class TransactionReader:
 
         for writes in statements:
             pause_if_due()
-            before = partial(writes.long_value_before, committed) if type(writes) is _Statement else committed
+            before: Read = partial(writes.long_value_before, committed) if type(writes) is _Statement else committed
             whole = _WholeRows(writes, self._rows, before)
             if type(writes) is _Statement and (key := writes.only_row) is not None:
                 rows = self._rows(key[:TABLE_BYTES])

@@ -565,11 +565,13 @@ def readings(monkeypatch):
     return database
 
 
-@pytest.mark.parametrize(("repeats", "is_scanned"), [(1, True), (60, False)])
-def test_long_rows_make_a_scan_worth_less(readings, repeats, is_scanned):
+@pytest.mark.parametrize(
+    ("repeats", "column", "is_scanned"), [(1, "note", True), (200, "value", True), (200, "note", False)]
+)
+def test_long_values_make_a_scan_worth_less_if_it_needs_them(readings, repeats, column, is_scanned):
     readings.execute("ALTER TABLE reading ADD note TEXT")
     readings.execute(f"UPDATE reading SET note = repeat(md5(value::text), {repeats})")
-    sql = "SELECT sum(value) FROM chosen JOIN reading ON reading.device = chosen.device"
+    sql = f"SELECT max({column}) FROM chosen JOIN reading ON reading.device = chosen.device"
     assert ("Lookups Replaced by a Scan" in str(readings.rows(f"EXPLAIN ANALYZE {sql}"))) == is_scanned
 
 
