@@ -367,6 +367,7 @@ async def test_a_node_believes_only_what_it_has_sealed(nursery, autojump_clock):
         await a("BEGIN", "SELECT random()")
         (session,) = [each.session for each in it.proxy.upstreams[""].connections]
         ticket, draws = session.journal.holdings.ticket, session.journal.entries[0].request.draws
+        opening = session.journal.move().opening
         stream = await it.cluster.relay_transports()[0].connect()
 
         async def error_of(session_id, sql, **fields):
@@ -380,9 +381,9 @@ async def test_a_node_believes_only_what_it_has_sealed(nursery, autojump_clock):
         assert await error_of(session.id, "", move=Move(ticket.replace(b"mynode", b"monode"))) == "28000"
         session.release().post(Leave(session.id))
         await trio.sleep(0.1)
-        assert await error_of(session.id, "", move=Move(ticket)) is None
-        assert await error_of(session.id, "SELECT 2 * random()", draws=draws) == "28000"
+        assert await error_of(session.id, "", move=Move(ticket, opening)) is None
         assert await error_of(session.id, "SELECT random()", draws=draws) is None
+        assert await error_of(session.id, "SELECT 2 * random()", draws=draws) == "28000"
 
 
 async def test_a_query_that_leaves_something_in_its_transaction_is_replayed(nursery, autojump_clock):

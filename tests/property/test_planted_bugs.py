@@ -409,7 +409,7 @@ BUGS = {
             "the last node is not fenced",
             mynode.session.arrival,
             "_settle",
-            "yield from store_error(submission, _fence(), view, is_clean_up=True)",
+            "yield from store_error(submission, error, view, key, is_clean_up=True)",
             "None",
             SESSIONS,
         ),

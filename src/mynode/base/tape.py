@@ -2,7 +2,8 @@
 
 A *value* is a clock reading, a random seed or a number of a sequence. If the recording has none left, the replay takes
 a new one. That is always safe, because the client compares the answers. An *effect* is a call that no rollback undoes,
-such as `setval`. A replay gets its recorded result, and never repeats it.
+such as `setval`. A replay gets its recorded result, and never repeats it. The client keeps the
+recording; `session.roaming` says why it cannot use that for anything else.
 
 A statement can run several times while it waits for locks. Only its last run counts, so the tape is wound back.
 """

@@ -117,6 +117,15 @@ def stored_outcome(
     return _outcome_in(record, sequence)
 
 
+def last_outcome(view: ReadView, session: SessionId) -> tuple[int, Committed] | None:
+    """The sequence number and the outcome of the session's last command; None if the table has none."""
+    record = view.tree.get(_SESSIONS + session)
+    if record is None or record[1] is None:
+        return None
+    sequence, result = msgpack.decode(record[1])
+    return sequence, Committed(record[0], result, replayed=True)
+
+
 def horizon(tree: TreeReader) -> Version:
     """The newest version of all evicted outcomes."""
     record = tree.get(HORIZON_KEY)

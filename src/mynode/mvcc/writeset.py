@@ -315,6 +315,12 @@ class WriteSet:
                 spilled.update(zip(keys, [value and b"" for value in found], strict=True))
         return spilled | written
 
+    def rows_since(self, savepoint: int) -> Iterator[WriteChunk]:
+        """The writes of rows after the savepoint, in key order. Can pause."""
+        keys = sorted_with_pauses({key for undo in self._undo[savepoint:] for key in undo if key[:1] == ROWS})
+        held = ((part, list(map(self.values.__getitem__, part))) for part in portions_of(keys, _KEYS_AT_ONCE))
+        return held if self.spill is None else merged([*self.spill.sources(ROWS, INDEXES, since=savepoint), held])
+
     def tables(self) -> set[bytes]:
         """The prefixes of `TABLE_BYTES` of the written rows and index entries."""
         found = {key[:TABLE_BYTES] for key in self.values if ROWS <= key < COUNTERS}

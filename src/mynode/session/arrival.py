@@ -7,7 +7,9 @@
    which writes nothing. The outcome table lets only one entry have this number, and none a lower one afterwards. So
    either that statement has committed and this is its answer, or no statement that the last node has ever got can
    commit any more, even if that node was only paused. Sequence numbers thus serve as the epochs of fencing.
-4. Its listener gets the notifications after the last one that the client has.
+4. A transaction is opened again only if it has not committed. A fence hides the session's last outcome, so it says that
+   of the transaction, if it is true (`roaming.fence`).
+5. Its listener gets the notifications after the last one that the client has.
 
 A statement that moves a replication slot has an effect without a commit, and must not run twice. So it first says that
 in the log (`announce_effect`). If it is then unanswered, the session ends.
@@ -42,7 +44,7 @@ from mynode.session.admission import admit
 from mynode.session.api import Completion, Move, StatementRequest
 from mynode.session.data import SessionData
 from mynode.session.effects import Backoff, OpenFreshView
-from mynode.session.roaming import NUMBERS, OPENING, Roaming
+from mynode.session.roaming import NUMBERS, OPENING, Roaming, fence, has_ended, is_uncommitted
 from mynode.session.runner import Runner
 from mynode.session.settings import Settings
 from mynode.session.state import SessionState
@@ -81,13 +83,17 @@ def arrive(runner: Runner, engine: SqlEngine, request: StatementRequest, move: M
     if opening is not None or move.unanswered or ticket.locks is not None:
         roaming.keeps_locks = ticket.locks is not None
         has_all_locks = yield from data.advisory.adopt(ticket.node, ticket.locks, view)
-    outcome = (yield from _settle(request, move, view)) if move.unanswered else None
+    outcome = (yield from _settle(request, move, opening, view)) if move.unanswered else None
     if outcome is None and move.unanswered:
         view = yield from open_view(OpenFreshView())
         if stored_outcome(view, _id_for_effects(ticket.session), move.first_unanswered) is not None:
             raise OperationRefusedError("its node was lost while it used a replication slot")
     if outcome is None and not has_all_locks:
         raise locks_lost()
+    if outcome is None and opening is not None and data.block is not None:
+        roaming.resume(data.block, opening)
+        if not is_uncommitted(view, ticket.session, opening):
+            data.block.time_out(has_ended())
     answer = _ARRIVED if outcome is None else _answer(outcome)
     numbers = move.numbers_at_opening if opening is not None and outcome is None else move.numbers
     if numbers and (outcome is None or opening is not None):  # An outcome does not say which numbers it took.
@@ -111,7 +117,7 @@ def announce_effect(data: SessionData, roaming: Roaming) -> Steps[None]:
     while roaming.announced != (session, sequence):
         view = yield from open_view(OpenFreshView())
         if stored_outcome(view, session, sequence) is not None:
-            raise _fence()
+            raise fence()
         reads = ReadSet({outcome_key(session): None})
         command = TransactionCommand(_id_for_effects(session), sequence, view.version, view.version, reads, (), b"")
         if isinstance((yield from propose_command(command, is_clean_up=True)), Committed):
@@ -120,10 +126,6 @@ def announce_effect(data: SessionData, roaming: Roaming) -> Steps[None]:
 
 def _id_for_effects(session: SessionId) -> SessionId:
     return blake2b(session, digest_size=16, person=b"effects").digest()
-
-
-def _fence() -> NodeBusyError:
-    return NodeBusyError("the session has moved to another node")
 
 
 def _let_in(runner: Runner, engine: SqlEngine, roaming: Roaming, view: ReadView) -> None:
@@ -164,18 +166,22 @@ def _open(data: SessionData, request: StatementRequest, opening: Opening) -> Non
     data.block.set_modes(opening.isolation, opening.is_read_only)
 
 
-def _settle(request: StatementRequest, move: Move, view: ReadView) -> Steps[Committed | Refused | None]:
+def _settle(
+    request: StatementRequest, move: Move, opening: Opening | None, view: ReadView
+) -> Steps[Committed | Refused | None]:
     """The outcome of the last unanswered statement; None if it has none, and never will."""
     submission, attempt = Submission(request.session_id, move.unanswered, move.floor), 1
+    key, fences = outcome_key(submission.session), (encode_result(fence()), encode_result(fence(opening)))
     while True:
+        error = fence(opening if opening is not None and is_uncommitted(view, submission.session, opening) else None)
         outcome = stored_outcome(view, submission.session, submission.sequence, floor=submission.floor) or (
-            yield from store_error(submission, _fence(), view, is_clean_up=True)
+            yield from store_error(submission, error, view, key, is_clean_up=True)
         )
         if not isinstance(outcome, Conflicted):
             if not move.may_commit:  # The table may have forgotten the session, but there was nothing to forget.
                 return None
-            return None if isinstance(outcome, Committed) and outcome.result == encode_result(_fence()) else outcome
-        attempt += 1  # This node is so far behind that its view cannot be validated.
+            return None if isinstance(outcome, Committed) and outcome.result in fences else outcome
+        attempt += 1  # The session has a newer outcome, or this node is too far behind for a validation.
         yield Backoff(attempt)
         view = yield from open_view(OpenFreshView())
 

@@ -381,6 +381,8 @@ class Autocommit:
         if not write.is_fresh and is_first:  # Plans note no types or functions, and the view may lack the newest.
             for low, high in (routines_range(transaction.database), *shared_schemas_ranges(transaction.database)):
                 transaction.reads.add_range(low, high)
+        if transaction.writes and request.draws:
+            raise SerializationFailureError("a statement that continues its result cannot write")
         if transaction.writes or write.is_retry:
             return (yield from self._propose(write, coordinator, answer))
         is_fresh = write.is_fresh and not runner.data.advisory.is_used  # It must see what the last holder committed.

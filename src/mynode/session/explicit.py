@@ -247,6 +247,9 @@ class ExplicitTransactions:
     ) -> Steps[Committed | Refused]:
         if self._data.temporary is not None:
             self._runner.before_commit((yield from self._runner.opened(block)).transaction)
+        if (roaming := self._data.roaming) is not None and roaming.has_other_runs:
+            view = self._data.backend.newest_view() or (yield from open_view(OpenView(0)))
+            roaming.commit_once(coordinator, request.sequence, view)
         try:
             batched = yield from group_commit.commit(self._runner, request, block, coordinator, submission)
             outcome = batched or (yield from self._runner.commit(coordinator, submission, ENCODED_COMMIT))

@@ -9,37 +9,56 @@ Invariants:
 - A replayed statement has no effect outside its transaction. Those of the original are in the ticket.
 - A replay reads the original's version only as long as the transaction has neither written nor locked. Later reads may
   rely on a lock that was lost meanwhile, so they must give the same answers on the newest version.
+
+The client is not trusted, and can run a transaction on several nodes at once. So draws serve only a faithful replay:
+- They are sealed for one transaction and one request, with its parameters. A run takes them in their order, and once.
+- A statement that can write has a seed of its own kind, the *secret*, and its draws have a digest of the rows that it
+  has written. If a replay with that secret writes other rows, its client learns only 40001. Each role gets other random
+  numbers from a seed. Clock readings and sequence numbers have no such digest, so that their rows may change.
+- Of all the runs that share draws, at most one commits: its entry validates that the session has committed nothing
+  since the transaction first began. Outside a transaction, a statement with draws cannot write.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable
 from datetime import datetime
-from hashlib import shake_256
+from hashlib import blake2b, shake_256
 from random import Random
 from typing import Final, Protocol, override
 
-from mynode.base.errors import NotProvenError
+from mynode.base.errors import NodeBusyError, NotProvenError
 from mynode.base.frozen import replace
 from mynode.base.ids import NodeId, SessionId, Version
+from mynode.base.pausing import pause_if_due
+from mynode.base.sql_errors import SerializationFailureError, SqlError
 from mynode.base.tape import Tape
+from mynode.machine.outcomes import horizon, last_outcome, outcome_key
 from mynode.mvcc.history import historic_view, is_complete
 from mynode.mvcc.locks import ACCESS_SHARE
+from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 from mynode.relation.names import TEMPORARY
-from mynode.session.api import Completion, Replay, Trail
+from mynode.relation.roles import Identity, identity
+from mynode.session.api import Completion, Replay, StatementRequest, Trail
 from mynode.session.backends import Backend, SessionFacts
 from mynode.session.cursors import Cursors
 from mynode.session.settings import Settings
+from mynode.session.steps import Steps, encode_result
 from mynode.session.tickets import Draws, Opening, Seal, Ticket, Transactional
 from mynode.session.transaction_block import TransactionBlock
-from mynode.transactions.coordinator import Level
+from mynode.transactions.coordinator import Coordinator, Level
+from mynode.values.packing import pack, pack_each
 
 ROAMING_SCHEMAS: Final = f"{TEMPORARY}_0_"
 """The names of their temporary schemas begin like this, and go on with the process id in eight hexadecimal digits."""
 OPENING: Final = b"O"
 NUMBERS: Final = b"N"
 _RANDOM_BYTES: Final = 512
+_SEED: Final = "seed"
+_SECRET: Final = "secret"
+_WRITTEN: Final = "written"
 
 
 class Facts(SessionFacts, Protocol):
@@ -62,18 +81,62 @@ def pid_of_schema(schema: str) -> int:
     return int(schema.removeprefix(ROAMING_SCHEMAS)[:8], 16)
 
 
+def fence(uncommitted: Opening | None = None) -> NodeBusyError:
+    """The outcome of a statement that a move has prevented. It can attest that a transaction has not committed."""
+    detail = None if uncommitted is None else f"Its transaction {uncommitted.sequence} is open."
+    return NodeBusyError("the session has moved to another node", detail=detail)
+
+
+def has_ended() -> SerializationFailureError:
+    """The error for a transaction of which another run may have committed."""
+    return SerializationFailureError(
+        "the transaction was rolled back: its session has gone on without it", hint="Run the whole transaction again."
+    )
+
+
+def is_uncommitted(view: ReadView, session: SessionId, opening: Opening) -> bool:
+    """Whether the session has certainly committed nothing since this transaction began."""
+    return horizon(view.tree) <= opening.version and _uncommitted_since(view, session, opening) is not None
+
+
+def _uncommitted_since(view: ReadView, session: SessionId, opening: Opening) -> Version | None:
+    """The version of the session's last outcome, or 0. None if that may be, or hide, a commit of the transaction."""
+    if (last := last_outcome(view, session)) is None:
+        return 0
+    sequence, outcome = last
+    return outcome.version if sequence <= opening.sequence or outcome.result == encode_result(fence(opening)) else None
+
+
+def _digest_of_rows(writes: WriteSet, savepoint: int) -> bytes:
+    hash_ = blake2b(digest_size=16)
+    for keys, values in writes.rows_since(savepoint):
+        pause_if_due()
+        hash_.update(b"".join(pack_each(zip(keys, values, strict=True))))
+    return hash_.digest()
+
+
 class TapedRandom(Random):
-    """Random numbers of which only a seed is recorded. They depend on the seal's key, so no client can predict them."""
+    """Random numbers of which only a seed is recorded. They depend on the seal's key, so no client can predict them.
+
+    Attributes:
+        kind: that of the next seed on the tape.
+    """
 
     def __init__(self, tape: Tape, seal: Seal, source: Random) -> None:
         self._tape, self._seal, self._source = tape, seal, source
-        self._turn, self._key, self._left = -1, b"", b""
+        self._turn, self._seed, self._key, self._left = -1, b"", b"", b""
+        self._identity: Identity | None = None
+        self._switches = 0
+        self.kind = _SEED
 
     @override
     def randbytes(self, n: int) -> bytes:
         if self._turn != self._tape.turns:
-            self._turn, self._left = self._tape.turns, b""
-            self._key = self._seal.digest(b"R", self._tape.value("seed", lambda: self._source.randbytes(16)))
+            self._turn, self._identity, self._switches = self._tape.turns, None, 0
+            self._seed = self._tape.value(self.kind, lambda: self._source.randbytes(16))
+        if (who := identity()) != self._identity:
+            self._identity, self._left, self._switches = who, b"", self._switches + 1
+            self._key = self._seal.digest(b"R", self._seed, pack((self._switches, *who)))
         if len(self._left) < n:
             block = shake_256(self._key).digest(32 + max(n, _RANDOM_BYTES))
             self._key, self._left = block[:32], block[32:]
@@ -99,6 +162,7 @@ class Roaming:
         has_settled: whether the next final reply is the outcome of the statement that the last node left unanswered.
         announced: the last statement that has called `arrival.announce_effect`.
         keeps_locks: whether locks may be held in its name although it does not know of any.
+        has_other_runs: whether its transaction is a replay, or has given its client draws for one.
     """
 
     def __init__(self, ticket: Ticket, seal: Seal, now: Callable[[], datetime], random: Random) -> None:
@@ -117,6 +181,17 @@ class Roaming:
         self._modes: tuple[str, bool] | None = None
         self._has_locked = self._has_snapshot = False
         self._impure_runs, self._entered_at = 0, ticket.entered_at
+        self.has_other_runs = False
+        self._opening: Opening | None = None
+        self._resumed: TransactionBlock | None = None
+        self._request: StatementRequest | None = None
+        """The running statement as the client has sent it, which for an EXECUTE is not the one that runs."""
+        self._ordinal = self._last_ordinal = 0
+        """Of the draws that the running statement was given, or 0; and of the last ones in this run."""
+        self._secrets = 0
+        """How many secrets the statement had drawn before its last run."""
+        self._written: bytes | None = None
+        """The digest of that run; None if it has drawn no secret."""
 
     # --- while a statement runs ---------------------------------------------------------------------------------------
 
@@ -133,45 +208,123 @@ class Roaming:
         unique = self.seal.digest(b"S", self.ticket.session, b"%d" % self.schemas)
         return f"{ROAMING_SCHEMAS}{self.ticket.pid:08x}{unique[:4].hex()}"
 
-    def begin(self, sql: str, sealed: bytes | None) -> None:
-        """A statement begins. Raises `NotProvenError` before the arrival, and for the draws of another statement."""
+    def resume(self, block: TransactionBlock, opening: Opening) -> None:
+        """The block is another run of this transaction."""
+        self._resumed, self._opening = block, opening
+
+    def begin(self, request: StatementRequest, block: TransactionBlock | None) -> None:
+        """A statement begins.
+
+        Raises:
+            NotProvenError: before the arrival, and for the draws of another statement or transaction.
+            SerializationFailureError: for draws that come twice, or too late.
+        """
         if not self.has_arrived:
             raise NotProvenError("the session has not been let in")
-        if sealed is None:
+        self._request, self._ordinal = request, 0
+        if request.draws is None:
             return
-        draws = self.seal.unsealed(self._purpose(sql), self.ticket.session, sealed, Draws) if sealed else None
-        self.tape.given = {} if draws is None else dict(draws.recorded)
-        self._replayed_version = 0 if draws is None else draws.version
+        self.tape.given, self._replayed_version = {}, 0
+        if not request.draws:
+            return
+        draws = self.seal.unsealed(self._purpose(request, block), self.ticket.session, request.draws, Draws)
+        if block is not None:
+            if block is not self._resumed or not self._last_ordinal < draws.ordinal < block.number:
+                raise _other_course()
+            self._ordinal = self._last_ordinal = draws.ordinal
+        self.tape.given, self._replayed_version = dict(draws.recorded), draws.version
+
+    def watched[T](
+        self, work: Callable[[Transaction], T], transaction: Transaction, block: TransactionBlock | None
+    ) -> T:
+        """One run of a statement that can write. All its runs must be within `checked`."""
+        tape, writes, has_failed = self.tape, transaction.writes, True
+        savepoint, self._secrets = writes.savepoints - 1, len(tape.recorded.get(_SECRET, ()))
+        self.random.kind, self._written = _SECRET, None
+        try:
+            result, has_failed = work(transaction), False
+        finally:
+            self.random.kind = _SEED
+            tape.turns += 1
+            if _SECRET in tape.recorded and len(tape.recorded[_SECRET]) > self._secrets:
+                self._written = b"failed"
+                if not has_failed:  # A write outside a transaction is never replayed.
+                    self._written = b"" if block is None and writes else _digest_of_rows(writes, savepoint)
+        return result
+
+    def checked[T](self, runs: Steps[T]) -> Steps[T]:
+        """Raises `SerializationFailureError` instead of the answer, if a given secret has served for other rows."""
+        self._written = None
+        try:
+            result = yield from runs
+        except SqlError:
+            self._note_written()  # The error may quote a row.
+            raise
+        self._note_written()
+        return result
+
+    def _note_written(self) -> None:
+        if (written := self._written) is None:
+            return
+        tape, index, self._written = self.tape, self._secrets, None
+        given = tape.given or {}
+        if index < len(given.get(_SECRET, ())) and [index, written] not in given.get(_WRITTEN, ()):
+            tape.is_incomplete = True  # The secret must not be sealed again.
+            raise _other_course() from None
+        tape.recorded.setdefault(_WRITTEN, []).append([index, written])
+
+    def commit_once(self, coordinator: Coordinator, sequence: int, view: ReadView) -> None:
+        """If `has_other_runs`, call this before the COMMIT with this number. Raises `SerializationFailureError`."""
+        session, opening = self.ticket.session, self._opening
+        if opening is None or sequence <= opening.sequence:
+            raise has_ended()
+        is_forgotten = self._block is self._resumed and horizon(view.tree) > opening.version
+        if is_forgotten or (since := _uncommitted_since(view, session, opening)) is None:
+            raise has_ended()
+        coordinator.rely_on(outcome_key(session), since, view)
 
     def snapshot(self, fresh: ReadView) -> ReadView:
         """The view on which the statement begins."""
         version = self._replayed_version
         return historic_view(fresh, version) if 0 < version < fresh.version and is_complete(fresh, version) else fresh
 
-    def _purpose(self, sql: str) -> bytes:
-        """Draws count only for the text that the client has sent, which for an EXECUTE is not the one that runs."""
-        return self.seal.digest(b"D", sql.encode(errors="replace"))
+    def _purpose(self, request: StatementRequest, block: TransactionBlock | None, runs: int | None = None) -> bytes:
+        """Draws count only for this transaction, this text, and the parameters of so many runs."""
+        opening = None if block is None else self._opening
+        more = request.more if runs is None else request.more[: runs - 1]
+        content = opening and (opening.sequence, opening.now), request.sql, request.parameters, more
+        try:
+            return self.seal.digest(b"D", pack(content))
+        except OverflowError, TypeError, ValueError:  # Only a client in the node's process can send such values.
+            return self.seal.digest(b"D", ascii(content).encode())
 
-    def _draws(self, sql: str, version: Version) -> bytes:
+    def _draws(self, data: Facts, request: StatementRequest, version: Version, runs: int | None = None) -> bytes:
         if not (version or self.tape.recorded):
             return b""
-        draws = Draws(version, list(self.tape.recorded.items()))
-        return self.seal.sealed(self._purpose(sql), self.ticket.session, draws)
+        if self._request is not None and self._request.sequence == request.sequence:
+            request = self._request
+        # A run takes no ordinal from its own number on, and so none of the draws that it has made itself.
+        ordinal = self._ordinal or max(request.sequence, 0 if data.block is None else data.block.number)
+        self.has_other_runs |= bool(self.tape.recorded)
+        draws = Draws(ordinal, version, list(self.tape.recorded.items()))
+        return self.seal.sealed(self._purpose(request, data.block, runs), self.ticket.session, draws)
 
     # --- replies ------------------------------------------------------------------------------------------------------
 
-    def trail_of_part(self, data: Facts, version: Version) -> Trail:
+    def trail_of_part(self, data: Facts, request: StatementRequest, version: Version) -> Trail:
         """For the first part of a long result, from which a replay can continue it."""
         self.random.randbytes(0)  # Later rows may need the seed.
         is_free = data.block is None or not self._locks_anything(data, data.block)
-        return Trail(draws=self._draws(data.backend.sql, version if is_free else 0))
+        return Trail(draws=self._draws(data, request, version if is_free else 0))
 
-    def trail(self, data: Facts, completion: Completion | None) -> Trail | None:
+    def trail(self, data: Facts, request: StatementRequest, completion: Completion | None) -> Trail | None:
         """For the final reply; None if the client has nothing to learn."""
         block, tape, trail = data.block, self.tape, None
         if block is not None:
-            trail = self._of_transaction(data, block, completion)
-        self._block = block
+            trail = self._of_transaction(data, block, request, completion)
+        elif self._block is not None:
+            self._resumed = None
+        self._block, self._request, self._ordinal = block, None, 0
         if tape.recorded or tape.given is not None or tape.is_incomplete:
             tape.clear()
             self._replayed_version = 0
@@ -183,12 +336,21 @@ class Roaming:
             return trail
         return self._with_ticket(data, trail) if self.has_arrived else None
 
-    def _of_transaction(self, data: Facts, block: TransactionBlock, completion: Completion | None) -> Trail | None:
+    def _of_transaction(
+        self, data: Facts, block: TransactionBlock, request: StatementRequest, completion: Completion | None
+    ) -> Trail | None:
         is_new, opening = block is not self._block, None
         if is_new:
             self._modes, self._has_locked, self._has_snapshot, self._impure_runs = None, False, False, 0
-        if (modes := (block.isolation, block.is_read_only)) != self._modes and block.can_time_out:
-            self._modes, opening = modes, self.seal.sealed(OPENING, self.ticket.session, Opening(block.now, *modes))
+            self.has_other_runs, self._last_ordinal = block is self._resumed, 0
+            if not self.has_other_runs:
+                view, self._resumed = data.backend.newest_view(), None
+                version = 0 if view is None else view.version
+                self._opening = Opening(block.now, block.isolation, block.is_read_only, request.sequence, version)
+        if (modes := (block.isolation, block.is_read_only)) != self._modes and block.can_time_out and self._opening:
+            if self._modes is not None:
+                self._opening = replace(self._opening, isolation=block.isolation, is_read_only=block.is_read_only)
+            self._modes, opening = modes, self.seal.sealed(OPENING, self.ticket.session, self._opening)
         if is_new:
             return Trail(opening=opening, replay=Replay.BEGINS)
         version, coordinator = 0, block.coordinator
@@ -202,7 +364,7 @@ class Roaming:
         self._has_snapshot = block.has_snapshot
         if self.tape.is_incomplete:
             return Trail(replay=Replay.IMPOSSIBLE)
-        draws = self._draws(data.backend.sql, version)
+        draws = self._draws(data, request, version, None if completion is None else completion.runs)
         return Trail(opening=opening, draws=draws) if opening or draws else None
 
     def _locks_anything(self, data: Facts, block: TransactionBlock) -> bool:
@@ -249,6 +411,10 @@ class Roaming:
             is_bound=locks is not None or bool(pending.channels or pending.temporary),
             has_settled=has_settled,
         )
+
+
+def _other_course() -> SerializationFailureError:
+    return SerializationFailureError("the replay of the statement has taken another course")
 
 
 def _transactional(settings: Settings, temporary: str | None) -> Transactional:

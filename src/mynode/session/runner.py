@@ -355,7 +355,7 @@ class Runner:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
         numbers, mark = data.last_numbers, data.mark()
-        runs, tape = 0, data.tape
+        runs, tape, roaming = 0, data.tape, data.roaming
         recorded = {} if tape is None else tape.mark()
 
         def run(transaction: Transaction) -> T:
@@ -368,9 +368,9 @@ class Runner:
                 tape.rewind(recorded)
             if runs > 1 and data.rollback_to(mark, keeps_locks=True):
                 data.set_variables()
-            return work(transaction)
+            return work(transaction) if roaming is None else roaming.watched(work, transaction, data.block)
 
-        return coordinator.run(run)
+        return coordinator.run(run) if roaming is None else roaming.checked(coordinator.run(run))
 
     def for_past(self, past: ReadView, newest: ReadView) -> Runner:
         """The runner for a query of the past. Privileges and policies hold both as they were and as they are."""
@@ -533,7 +533,7 @@ class Runner:
 
         def emit_part() -> Emit:
             nonlocal roaming
-            trail, roaming = None if roaming is None else roaming.trail_of_part(self.data, version), None
+            trail, roaming = None if roaming is None else roaming.trail_of_part(self.data, request, version), None
             return Emit(part(columns, held, trail=trail))
 
         while True:
@@ -787,7 +787,7 @@ class Runner:
             None,
             settings.effective.reported if settings.changed else None,
             self.committed == request.sequence,
-            None if data.roaming is None else data.roaming.trail(data, completion),
+            None if data.roaming is None else data.roaming.trail(data, request, completion),
         )
 
 

@@ -308,7 +308,7 @@ class Session:
             if request.move is not None:
                 return (yield from arrive(self._runner, self._engine, request, request.move))
             if data.roaming is not None:
-                data.roaming.begin(data.backend.sql, request.draws)
+                data.roaming.begin(request, data.block)
             if data.needs_defaults and data.block is None and not self._sets_database(request):
                 yield from self._enter()
             parsed = self._engine.parse(request.sql)

@@ -40,11 +40,15 @@ class WriteResult(Frozen):
 
 
 def store_error(
-    submission: Submission, error: MyNodeError, view: ReadView, *, is_clean_up: bool = False
+    submission: Submission, error: MyNodeError, view: ReadView, *reads: bytes, is_clean_up: bool = False
 ) -> Steps[Outcome]:
-    """Make an error the statement's outcome, unless it has one. From then on, no attempt at it can be applied."""
+    """Make an error the statement's outcome, unless it has one. From then on, no attempt at it can be applied.
+
+    The entry conflicts if one of the keys in `reads` has changed since the view.
+    """
     session, sequence, floor = submission.session, submission.sequence, submission.floor
-    command = TransactionCommand(session, sequence, floor, view.version, ReadSet(), (), encode_result(error))
+    read = ReadSet(dict.fromkeys(reads))
+    command = TransactionCommand(session, sequence, floor, view.version, read, (), encode_result(error))
     return (yield from propose_command(command, is_clean_up=is_clean_up))
 
 

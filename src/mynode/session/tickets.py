@@ -76,16 +76,28 @@ class Ticket(Frozen):
 
 
 class Opening(Frozen):
-    """The beginning of a transaction, with the modes that it has by now."""
+    """The beginning of a transaction, with the modes that it has by now.
+
+    Attributes:
+        sequence: the number of the statement that has begun its first run.
+        version: one that existed then.
+    """
 
     now: datetime
     isolation: str
     is_read_only: bool
+    sequence: int
+    version: Version
 
 
 class Draws(Frozen):
-    """The `Tape` of a statement, and the version that it has read if its replay must read the same."""
+    """The `Tape` of a statement, and the version that it has read if its replay must read the same.
 
+    Attributes:
+        ordinal: the sequence number under which the statement first ran.
+    """
+
+    ordinal: int
     version: Version
     recorded: list[tuple[Any, list[Any]]]
 

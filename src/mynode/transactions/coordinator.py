@@ -541,6 +541,13 @@ class Coordinator:
 
     # --- the end ------------------------------------------------------------------------------------------------------
 
+    def rely_on(self, key: bytes, written_at: Version, view: ReadView) -> None:
+        """Let COMMIT fail if the key changes after this view, in which its record has the version `written_at`."""
+        if self.level is Level.SERIALIZABLE and written_at <= self.transaction.version:
+            self.transaction.reads.add_key(key)  # Without guards, `final` has nothing to do.
+        else:
+            self._guards.append(Guard(view.version, ReadSet({key: None})))
+
     @property
     def needs_fences(self) -> bool:
         """Whether the entry cannot name its guards exactly, so that harmless writes of others would make it fail."""

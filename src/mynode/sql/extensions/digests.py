@@ -60,7 +60,7 @@ def _hmac(data: str | bytes, key: str | bytes, algorithm: str) -> bytes:
 def _random_bytes(_: object, count: int) -> bytes:
     """Programs make tokens of them. So they come from the operating system, and not from the statement's generator.
 
-    A client that keeps a statement's draws (`base.tape`) could make that generator repeat itself for another row.
+    A client that keeps a statement's draws (`base.tape`) can make that generator repeat itself, and time the runs.
     """
     if not 1 <= count <= _MOST_RANDOM_BYTES:
         raise ExternalRoutineError("Length not in range", hint=f"Ask for 1 to {_MOST_RANDOM_BYTES:,} bytes.")
