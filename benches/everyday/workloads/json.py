@@ -38,7 +38,7 @@ def gin_insert(db: System) -> None:
     with db.timed():
         for first in range(0, rows // 10, 100):
             db.ask(sql, first, first + 100)
-    db.execute("DELETE FROM document WHERE id < 0")
+    db.execute("DELETE FROM document WHERE id < 0", "VACUUM document")  # This empties the pending list too.
 
 
 def gin_search(db: System) -> None:
