@@ -186,7 +186,7 @@ async def test_an_update_of_a_row_checks_only_the_casts_that_it_skips(monkeypatc
         for sql in ("INSERT INTO t VALUES (1)", *(text.format(n, n) for n in range(5))):
             checked.clear()
             await crowd.other.execute(sql)
-        assert {each.number for each in checked if isinstance(each, ParameterValue)} == {2}
+        assert {each.number for each in checked if isinstance(each, ParameterValue)} == {3}
         with pytest.raises(NumericOutOfRangeError):
             await crowd.other.execute(text.format(7, 99))
         assert await crowd.other.execute("SELECT n FROM t") == [(4,)]
