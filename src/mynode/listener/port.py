@@ -121,7 +121,7 @@ async def serve(
     port = Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
     bound = Address(*listeners[0].socket.getsockname()[:2])
     async with trio.open_nursery() as nursery:
-        connections: trio.Nursery = await nursery.start(shielded_nursery)
+        connections = await shielded_nursery(nursery)
         connections.start_soon(switchboard.run)
         try:
             log.info("listening", address=str(bound))
@@ -134,12 +134,18 @@ async def serve(
                 await grpc.stop()
 
 
-async def shielded_nursery(task_status: trio.TaskStatus[trio.Nursery]) -> None:
-    """Provide a nursery whose tasks end only when its own scope is cancelled."""
-    async with trio.open_nursery() as nursery:
-        task_status.started(nursery)
-        nursery.cancel_scope.shield = True
-        await trio.sleep_forever()
+async def shielded_nursery(parent: trio.Nursery) -> trio.Nursery:
+    """A nursery whose tasks end only when its own scope is cancelled. This returns even if the caller is cancelled."""
+
+    async def hold(task_status: trio.TaskStatus[trio.Nursery]) -> None:
+        async with trio.open_nursery() as nursery:
+            task_status.started(nursery)
+            nursery.cancel_scope.shield = True
+            await trio.sleep_forever()
+
+    with trio.CancelScope(shield=True):  # A cancelled `start` would wait for the task's end, which never comes.
+        shielded: trio.Nursery = await parent.start(hold)
+    return shielded
 
 
 class Port:

@@ -144,7 +144,7 @@ async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] =
 
     listeners = await listen(config.listen)
     async with trio.open_nursery() as nursery:
-        shielded: trio.Nursery = await nursery.start(shielded_nursery)
+        shielded = await shielded_nursery(nursery)
         with trio.CancelScope(shield=True):
             stop: trio.Event = await shielded.start(serve)
         try:
