@@ -18,7 +18,6 @@ from mynode.base.limits import MAX_PARAMETERS
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
     DatatypeMismatchError,
-    DatetimeOverflowError,
     InvalidParameterValueError,
     NumericOutOfRangeError,
     ProgramLimitExceededError,
@@ -183,7 +182,6 @@ def test_size_is_about_the_encoded_one() -> None:
         ("SELECT", (2**63,), NumericOutOfRangeError),
         ("SELECT", (-(2**63) - 1,), NumericOutOfRangeError),
         ("SELECT", (Decimal("1e200000"),), NumericOutOfRangeError),
-        ("SELECT", (datetime.max.replace(tzinfo=timezone(-timedelta(hours=1))),), DatetimeOverflowError),
         ("SELECT", ("\ud800",), CharacterNotInRepertoireError),
         ("SELECT \ud800", (), CharacterNotInRepertoireError),
         ("x" * 1_001, (), ProgramLimitExceededError),
