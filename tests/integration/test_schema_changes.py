@@ -202,7 +202,9 @@ async def test_random_changes_equal_their_replay_in_commit_order(nursery, autoju
             except SerializationFailureError:
                 errors.add("40001")
 
-    async with users(nursery, "CREATE DATABASE replay", level=level) as (cluster, everybody):
+    async with users(
+        nursery, "CREATE DATABASE replay", "ALTER SCHEMA public OWNER TO pg_database_owner", level=level
+    ) as (cluster, everybody):
         async with trio.open_nursery() as changers:
             for number, user in enumerate(everybody):
                 changers.start_soon(change, user, Random(number))

@@ -391,6 +391,10 @@ _from_bytes: Final = int.from_bytes
 _stored_date: Final = lru_cache(8_192)(partial(unpack_value, DATE_CODE))
 
 
+_encoded: Final[Callable[[int, bytes], Any]] = Ext
+"""A pointer stays encoded, like the values that a scan does not use."""
+
+
 def unpack_stored(code: int, data: bytes) -> Value:
     """Like `unpack_value`, for what a node has packed itself. It skips the checks of the most frequent types."""
     if code == DATE_CODE:
@@ -404,6 +408,6 @@ def unpack_stored(code: int, data: bytes) -> Value:
     if code == JSONB_CODE and len(data) <= LONG_BYTES:
         return Jsonb(data.decode())
     if code == POINTER_CODE:
-        pointer: Any = Ext(code, data)  # It stays encoded, like the values that a scan does not use.
+        pointer: Value = _encoded(code, data)
         return pointer
     return EMBEDDINGS[code](data) if code in EMBEDDINGS else unpack_value(code, data)
