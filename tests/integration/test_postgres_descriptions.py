@@ -67,3 +67,27 @@ async def test_one_text_names_the_table_that_it_means_now(url):
         return found
 
     assert await in_thread(work) == [{"one.t.x"}, {"two.t.x"}] * 3
+
+
+async def test_the_rows_that_a_short_write_returns_are_those_of_a_query(url):
+    """Its stored outcome has only their texts."""
+    columns = "p, ps, n, ARRAY[(p).c]"
+
+    def run():
+        with psycopg.connect(url, autocommit=True) as connection:
+
+            def values(sql, format_):
+                result = connection.pgconn.exec_params(sql.encode(), None, None, None, format_)
+                return [result.get_value(0, at) for at in range(result.nfields)]
+
+            connection.execute("CREATE TYPE pair AS (c char(3), r real); CREATE TYPE nest AS (p pair, ps pair[])")
+            connection.execute("CREATE TABLE t (p pair, ps pair[], n nest)")
+            connection.execute("""INSERT INTO t SELECT p, ps, (p, ps)::nest
+                FROM (SELECT ('a', 0.1)::pair AS p, ARRAY[('b', 2)::pair, NULL] AS ps) AS given""")
+            for format_ in (0, 1) * 3:
+                queried = values(f"SELECT {columns} FROM t", format_)
+                assert b"a  " in queried[0]
+                assert b"a  " in queried[3]
+                assert values(f"UPDATE t SET p = p RETURNING {columns}", format_) == queried
+
+    await in_thread(run)

@@ -22,6 +22,7 @@ from mynode.postgres import binary, replies
 from mynode.postgres.replies import WireColumn
 from mynode.relation.catalog import FIRST_OID
 from mynode.session.api import ColumnInfo, TypeNames, origins_of
+from mynode.values.arrays import change_elements
 from mynode.values.bit_strings import bits_of
 from mynode.values.inet import Inet
 from mynode.values.output import Encode, text_encoder, text_of
@@ -231,6 +232,8 @@ def _binary(type_: SqlType) -> _Binary:
 
 def _encoder(whole: SqlType) -> Encode:
     """For the binary format, in which rows and arrays name the types of their parts."""
+    if whole.base is BPCHAR:
+        return text_encoder(whole)
     return _binary(whole if whole.fields or whole.element else whole.base).encode
 
 
@@ -260,6 +263,18 @@ def _record(value: Record | str, type_: SqlType) -> Record:
     return Record(tuple(name for name, _ in type_.fields), tuple(entries))
 
 
+def _with_records(value: Any, type_: SqlType) -> Any:
+    """The value, with a `_record` in the place of each text of a row, at any depth."""
+    if value is None or not has_rows(type_):
+        return value
+    if type_.element is not None:
+        return change_elements(value, partial(_with_records, type_=type_.element))
+    if isinstance(value, Record):
+        return value
+    row = _record(value, type_)
+    return Record(row.names, tuple(map(_with_records, row.values, [entry for _, entry in type_.fields])))
+
+
 def _record_text(type_: SqlType, data: bytes) -> str:
     """The text of a row value that was sent in binary. A statement takes row values only as texts."""
     entries = binary.decode_record([_binary(entry.base).decode for _, entry in type_.fields], data)
@@ -271,7 +286,12 @@ def _record_text(type_: SqlType, data: bytes) -> str:
 
 def binary_encoder(type_: SqlType) -> Encode:
     """Writes the values of this type, other than NULL, in the binary format."""
-    return text_encoder(type_) if type_ is TEXT or type_.base is BPCHAR else _encoder(type_)
+    return text_encoder(type_) if type_ is TEXT else _encoder(type_)
+
+
+def _text_encoder(type_: SqlType) -> Encode:
+    encode = text_encoder(type_)
+    return (lambda value: encode(_with_records(value, type_))) if has_rows(type_) else encode
 
 
 def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes, Sequence[Encode]]:
@@ -295,7 +315,7 @@ def _shape(
     for column, origin, each in zip(columns, origins, spread(formats, len(columns), "result"), strict=True):
         type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, bool(each), *origin))
-        encoders.append(binary_encoder(type_) if each else text_encoder(type_))
+        encoders.append(binary_encoder(type_) if each else _text_encoder(type_))
     return replies.columns(described), encoders
 
 
