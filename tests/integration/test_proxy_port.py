@@ -10,6 +10,7 @@ import psycopg
 import pytest
 import trio
 
+from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_node
@@ -129,3 +130,12 @@ async def use_asyncpg(url):
 def test_a_wrong_command_line_is_refused(options, words):
     with pytest.raises(ConfigError, match=words):
         config(**options)
+
+
+async def test_a_failure_before_it_serves_is_raised(monkeypatch):
+    def fail():
+        raise OSError("too many open files")
+
+    monkeypatch.setattr("mynode.proxy.process.connections_per_protocol", fail)
+    with pytest.RaisesGroup(pytest.RaisesExc(OSError, match="too many open files")):
+        await run_proxy(ProxyConfig(Address("127.0.0.1", 0), {}))

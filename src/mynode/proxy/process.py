@@ -6,6 +6,7 @@ import gc
 import os
 import signal
 from collections.abc import Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
@@ -20,7 +21,7 @@ from mynode.base.process.open_files import allow_many_files, connections_per_pro
 from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.listener.http import serve_request
-from mynode.listener.port import Port, listen, shielded_nursery
+from mynode.listener.port import Port, listen
 from mynode.observability.logging import configure_logging
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.requests import StartUp
@@ -140,13 +141,17 @@ async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] =
                 await proxy.stop()
                 connections.cancel_scope.cancel()
             await trio.sleep(_GOODBYE_S)
-        shielded.cancel_scope.cancel()
+
+    async def serve_shielded(task_status: trio.TaskStatus[trio.Event]) -> None:
+        with trio.CancelScope(shield=True), ExitStack() as sockets:
+            for listener in listeners:
+                sockets.enter_context(listener.socket)
+            await serve(task_status)
 
     listeners = await listen(config.listen)
     async with trio.open_nursery() as nursery:
-        shielded = await shielded_nursery(nursery)
-        with trio.CancelScope(shield=True):
-            stop: trio.Event = await shielded.start(serve)
+        with trio.CancelScope(shield=True):  # Otherwise `stop` could get lost, and the task would never end.
+            stop: trio.Event = await nursery.start(serve_shielded)
         try:
             log.info("listening", address=str(bound := Address(*listeners[0].socket.getsockname()[:2])))
             task_status.started(bound)
