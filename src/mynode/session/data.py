@@ -645,14 +645,12 @@ class SessionData:
         is_read_only = (self.block or self.state.settings.effective).is_read_only
         may_be_standby = self.roaming is None and self.state.settings.get(FOLLOWERS_AS_STANDBYS) == "on"
         is_standby = may_be_standby and not self._others.backends.host.is_leader()
-        chosen = None if self.block is None else self.block.is_deferrable
+        deferrable = self.state.settings.get(f"default_{DEFERRABLE}")
+        if self.block is not None and self.block.is_deferrable is not None:
+            deferrable = "on" if self.block.is_deferrable else "off"
         return {
             AUTHORIZATION: self.identity.user,
-            DEFERRABLE: self.state.settings.get(f"default_{DEFERRABLE}")
-            if chosen is None
-            else "on"
-            if chosen
-            else "off",
+            DEFERRABLE: deferrable,
             IN_HOT_STANDBY: "on" if is_standby else "off",
             ISOLATION: self.isolation,
             READ_ONLY: "on" if is_read_only else self.state.settings.get(READ_ONLY),

@@ -96,7 +96,7 @@ OF_CLUSTER: Final = frozenset((SLOT_LIMIT,))
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
 DEFERRABLE: Final = "transaction_deferrable"
-"""The two settings that belong to a transaction; see `session.transaction_block`."""
+"""The three settings that belong to a transaction; see `session.transaction_block`."""
 FOLLOWERS_AS_STANDBYS: Final = "followers_as_standbys"
 IN_HOT_STANDBY: Final = "in_hot_standby"
 """The first setting lets the second say whether the node follows, so that PostgreSQL's drivers can find the leader."""

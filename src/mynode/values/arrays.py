@@ -88,6 +88,11 @@ class Bounded(_Extension):
         """Its packed form."""
         return packing.pack_bounded(self)
 
+    @property
+    def order_to_plain(self) -> int:
+        """1 if it sorts after the plain array with the same elements, and -1 if before it."""
+        return 1 if self.lower > (1,) * len(self.lower) else -1
+
     def __eq__(self, other: object) -> bool:
         return isinstance(other, Bounded) and self.lower == other.lower and tuple.__eq__(self, other)
 

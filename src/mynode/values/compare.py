@@ -55,7 +55,7 @@ def order_key(value: Value) -> OrderKey:
         return (0, _plain(value.values) or ArrayKey(value.values))
     if isinstance(value, tuple):
         if type(value) is Bounded:
-            return (1.5, ArrayKey(tuple(value)), 1 if value.lower > (1,) * len(value.lower) else -1, value.lower)
+            return (1.5, ArrayKey(tuple(value)), value.order_to_plain, value.lower)
         return (1.5, _plain(value) or ArrayKey(value), 0)  # In another array it comes after all values, before NULL.
     return (0, value)
 

@@ -256,7 +256,7 @@ def _encode_interval(value: Interval) -> bytes:
 
 
 def _encode_bounded(value: Bounded) -> bytes:
-    end = _ARRAY_END + (1 if value.lower > (1,) * len(value.lower) else -1)
+    end = _ARRAY_END + value.order_to_plain
     return _ARRAY + encode_key(value) + bytes((end,)) + encode_value(value.lower)
 
 

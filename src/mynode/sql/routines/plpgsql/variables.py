@@ -245,10 +245,8 @@ class BodyFrame(Frame):
 
     def set_element(self, slot: int, subscript: int | None, value: Value) -> None:
         """`variable[subscript] := value`, for a value of the element's type."""
-        if subscript is None:
-            raise NullValueNotAllowedError("array subscript in assignment must not be null")
         array = self.values[slot]
-        if not (type(array) is Expanded and array.put(subscript, value)):
+        if subscript is None or not (type(array) is Expanded and array.put(subscript, value)):
             self._set_copy(slot, with_element(self._whole(slot), value, subscript))
 
     def append(self, slot: int, value: Value) -> None:
