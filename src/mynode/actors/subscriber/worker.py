@@ -212,7 +212,8 @@ class Worker:
             async with trio.open_nursery() as nursery:
                 nursery.start_soon(self._confirm, source, applied)
                 await self._apply_all(session, source, applied)
-        except ExceptionGroup as group:
+        except BaseExceptionGroup as group:
+            await trio.lowlevel.checkpoint_if_cancelled()  # An error beside `Cancelled` would end the node.
             raise group.exceptions[-1] from None
 
     async def _confirm(self, source: SourceConnection, applied: trio.lowlevel.ParkingLot) -> None:
