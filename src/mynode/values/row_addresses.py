@@ -7,6 +7,9 @@ PostgreSQL's binary format has 48 bits: a block and an offset. DuckDB reads a `c
 `(block,offset)`, perhaps to another node. That is enough only for a row whose key is one integer from 0 to 2**31 - 1:
 the block is 2**31 + the integer, and the offset is the version, of which 15 bits count for such a row.
 
+Other rows send a **digest**: the block is a checksum of the key, and the offset is one of the whole address. A digest
+is no value of `tid`. It means a row only in a known table, which is searched for it; see `sql.binding.addresses`.
+
 Invariants: an address means the same on all nodes, and finds no row with another key. All addresses of rows sort after
 `(0,n)` and before `(1,0)`, as if a table were one page; so a tool that splits a table by ranges of pages gets each row
 exactly once.
@@ -15,6 +18,7 @@ exactly once.
 from __future__ import annotations
 
 import re
+from binascii import crc32, crc_hqx
 from struct import Struct
 from typing import Final
 
@@ -25,8 +29,11 @@ _ANY_TABLE: Final = bytes.fromhex("02ffffffff")
 _NUMBERED: Final = _ANY_TABLE + bytes.fromhex("2080000000")
 """How a key begins if it is one small integer; see `key_codec`."""
 _OF_INTEGERS: Final = range(2**31, 2**32)
-"""The blocks of the short form. Other blocks hold no rows."""
+"""The blocks of the short form."""
+_OF_DIGESTS: Final = range(2**30, 2**31)
+"""Those of digests. Other blocks hold no rows."""
 _VERSIONS: Final = 2**15 - 1
+"""The largest offset. DuckDB reads the sixteenth bit as a sign."""
 _BINARY: Final = Struct(">IH")
 _FORM: Final = re.compile(r"[^(),]*+\((-?[0-9]{1,10}|[0-9a-f]+),([0-9]{1,10})\).*+", re.DOTALL)
 """PostgreSQL ignores what is around the parentheses, and DuckDB has quotes there."""
@@ -52,8 +59,32 @@ def key_at(address: str, prefix: bytes) -> bytes:
     return prefix + key[_PREFIX_BYTES:] if key.startswith(_ANY_TABLE) else key
 
 
+def block_of(key: bytes) -> int:
+    """The block in the digest of the row with this key."""
+    return _OF_DIGESTS[crc32(key[_PREFIX_BYTES:]) % len(_OF_DIGESTS)]
+
+
+def digest_of(address: str) -> tuple[int, int]:
+    """The block and the offset. The offset is never 0, which tools use for the limits of ranges."""
+    return block_of(key_at(address, _ANY_TABLE)), crc_hqx(address.encode(), 0) % _VERSIONS + 1
+
+
+def parse_digest(text: str) -> tuple[int, int] | None:
+    """The block and the offset, if the text is a digest."""
+    if (found := _FORM.fullmatch(text)) is None or not _BLOCK.fullmatch(found[1]):
+        return None
+    block, offset = int(found[1]), int(found[2])
+    return (block, offset) if block in _OF_DIGESTS and 0 < offset <= _VERSIONS else None
+
+
 def parse_address(text: str) -> str | None:
-    """The value of either text form; None for other texts."""
+    """The value of either text form; None for other texts. Raises `FeatureNotSupportedError` for a digest."""
+    if parse_digest(text) is not None:
+        raise FeatureNotSupportedError(
+            "this ctid is not supported here",
+            detail="It was read in the binary format, which has only a checksum of the row's key.",
+            hint="Read the ctid as text. Or write ctid = 'text', ctid IN ('text', ...) or ctid = text_column::tid.",
+        )
     if (found := _FORM.fullmatch(text)) is None:
         return None
     if not _BLOCK.fullmatch(found[1]):
@@ -68,18 +99,18 @@ def parse_address(text: str) -> str | None:
 
 
 def encode_address(address: str) -> bytes:
-    """The binary format. Raises `FeatureNotSupportedError` if the address has no short form."""
+    """The binary format. Raises `FeatureNotSupportedError` for a row of a partition."""
     first, _, second = address.strip("()").partition(",")
     key, version = key_at(address, _ANY_TABLE), int(second)
     if _BLOCK.fullmatch(first) and int(first) < 2**32 and version < 2**16:
         return _BINARY.pack(int(first), version)
     if (number := _integer_in(key)) is not None and 0 < version <= _VERSIONS:
         return _BINARY.pack(_OF_INTEGERS[number], version)
-    raise FeatureNotSupportedError(
-        "this ctid has no binary format",
-        detail="It has one only if the table has no partitions, and its key is one integer from 0 to 2147483647.",
-        hint="Cast it to text, find the row by its key, or give the table such a key.",
-    )
+    if not key.startswith(_ANY_TABLE):
+        raise FeatureNotSupportedError(
+            "the ctid of a row in a partition has no binary format", hint="Cast it to text, or find the row by its key."
+        )
+    return _BINARY.pack(*digest_of(address))
 
 
 def decode_address(data: bytes) -> str:

@@ -31,6 +31,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import INTERNAL
 from mynode.sql import plan
+from mynode.sql.binding.addresses import equated
 from mynode.sql.binding.coercion import (
     TYPE_OF,
     TYPE_OF_FIRST,
@@ -544,7 +545,8 @@ class Binder:
             yield from entries_of(bound) if bound.type.fields else (bound,)
 
     def _operator(self, node: ast.Unary | ast.Binary, operands: Sequence[ast.Expression]) -> Expression:
-        symbol, bound, calls = node.operator.value, list(map(self.bind, operands)), self._calls.qualified(node.schema)
+        symbol, calls = node.operator.value, self._calls.qualified(node.schema)
+        bound = equated(self, self._scope, operands) if symbol == "=" else list(map(self.bind, operands))
         if by_older_rules() and current_catalog().of_kind("operator"):
             own = routines.older_operator(node, bound, calls)
         else:
@@ -603,7 +605,8 @@ class Binder:
         rows = self._rows(node.operand, *node.items)
         if rows:
             return row_in_list(self._calls, node, rows[0], rows[1:])
-        return in_list(self._calls, node, self.bind(node.operand), [self.bind(item) for item in node.items])
+        operand, *items = equated(self, self._scope, (node.operand, *node.items))
+        return in_list(self._calls, node, operand, items)
 
     def _like(self, node: ast.Like) -> Expression:
         parts = (node.operand, node.pattern, *(() if node.escape is None else (node.escape,)))

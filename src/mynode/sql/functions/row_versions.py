@@ -6,12 +6,18 @@ because that is what its scans have seen.
 
 from __future__ import annotations
 
+from collections import defaultdict
+from collections.abc import Mapping
 from functools import partial
+from sys import getsizeof
 from typing import Final, NoReturn
 
+from mynode.base.errors import QueryMemoryError
+from mynode.base.limits import MAX_QUERY_BYTES
+from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import FeatureNotSupportedError, SerializationFailureError
 from mynode.mvcc.cluster_version import cluster_version
-from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS
+from mynode.mvcc.keyspace import CATALOG, ID_OFFSET, ROWS, after_prefix
 from mynode.mvcc.row_versions import FIRST_ID, Writers, id_of, origin_of
 from mynode.mvcc.taken_ids import taken_in
 from mynode.mvcc.transaction import Transaction
@@ -19,23 +25,45 @@ from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ROW_PREFIX_BYTES, row_prefix
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.system import SystemContext
-from mynode.values.row_addresses import address_of
-from mynode.values.types import BIGINT, BYTEA, INTEGER, OID, PG_SNAPSHOT, TID, TXID_SNAPSHOT, XID8, array_of
+from mynode.values.row_addresses import address_of, block_of, digest_of, parse_digest
+from mynode.values.text import parse_text
+from mynode.values.types import (
+    BIGINT,
+    BYTEA,
+    INTEGER,
+    OID,
+    PG_SNAPSHOT,
+    TEXT,
+    TID,
+    TXID_SNAPSHOT,
+    XID8,
+    Value,
+    array_of,
+)
 lazy from mynode.values.extended.snapshots import Snapshot
 
 _XID_BITS: Final = 32
 _XID_MASK: Final = (1 << _XID_BITS) - 1
 _OLDEST_AGE: Final = _XID_MASK >> 1
+_BUCKETS: Final = 2**16
+_NO_ROW: Final = "(0,0)"
 
 
 class _Begun:
     """A statement's transaction before its first write, and the writers of what its two kinds of scans see."""
 
-    __slots__ = ("transaction", "writers")
+    __slots__ = ("keys", "transaction", "writers")
 
     def __init__(self, transaction: Transaction) -> None:
         self.transaction = transaction.at_present()
         self.writers = [Writers(transaction.for_scan(is_locked=is_locked).view) for is_locked in (False, True)]
+        self.keys: dict[int, Mapping[int, list[bytes]]] = {}
+        """By the oid of a table in which a digest was looked up: the result of `_keys_by_block`."""
+
+
+def _begun(context: SystemContext) -> _Begun:
+    begun: _Begun = context.kept.get(_Begun) or context.kept.setdefault(_Begun, _Begun(context.transaction))
+    return begun
 
 
 def begin(context: SystemContext) -> None:
@@ -68,7 +96,7 @@ def _snapshot(context: SystemContext) -> str:
 
 
 def _xmin(is_locked: bool, context: SystemContext, key: bytes) -> int:
-    begun: _Begun = context.kept.get(_Begun) or context.kept.setdefault(_Begun, _Begun(context.transaction))
+    begun = _begun(context)
     is_own = begun.transaction.writes.find(key) is not None
     return (_own_id(context) if is_own else begun.writers[is_locked].of(key)) & _XID_MASK
 
@@ -84,6 +112,32 @@ def _address(is_locked: bool, context: SystemContext, key: bytes) -> str:
                 "could not serialize access due to concurrent update", hint="Run the transaction again."
             )
     return address
+
+
+def _address_in(context: SystemContext, oid: int, text: str) -> Value:
+    if (digest := parse_digest(text)) is None:
+        return parse_text(text, TID)
+    begun = _begun(context)
+    if oid not in begun.keys:
+        (table,) = (each for each in context.unrecorded_catalog().tables.values() if each.oid == oid)
+        begun.keys[oid] = _keys_by_block(begun.transaction.for_scan(), row_prefix(table.id))
+    keys = (key for key in begun.keys[oid].get(digest[0] % _BUCKETS, ()) if block_of(key) == digest[0])
+    found = [address for key in keys if digest_of(address := _address(False, context, key)) == digest]
+    if len(found) > 1:
+        raise FeatureNotSupportedError(
+            f"two rows have the binary ctid {digest}", hint="Read the ctid as text, or find the rows by other columns."
+        )
+    return found[0] if found else _NO_ROW
+
+
+def _keys_by_block(transaction: Transaction, prefix: bytes) -> Mapping[int, list[bytes]]:
+    """The keys of a table's rows, by their block modulo `_BUCKETS`."""
+    buckets, size_bytes = defaultdict[int, list[bytes]](list), 0
+    for key, _ in with_pauses(transaction.scan(prefix, after_prefix(prefix))):
+        buckets[block_of(key) % _BUCKETS].append(key)
+        if (size_bytes := size_bytes + getsizeof(key)) > MAX_QUERY_BYTES:
+            raise QueryMemoryError("the table is too large to find rows by a binary ctid", hint="Use their keys.")
+    return buckets
 
 
 def _prefixes_of_partitions(catalog: Catalog) -> set[bytes]:
@@ -128,6 +182,8 @@ ADDRESS: Final = [
     Function("ctid", (BYTEA,), TID, partial(_address, each), takes_context=True) for each in (False, True)
 ]
 """Likewise `ctid`; see `values.row_addresses`."""
+ADDRESS_IN: Final = Function("tid", (OID, TEXT), TID, _address_in, takes_context=True)
+"""The cast of a text to `tid`, which also finds the row with a digest in the table with this oid."""
 NEW_XMIN: Final = Function("xmin", (), OID, lambda context: _own_id(context) & _XID_MASK, takes_context=True)
 """That of a row which the statement has written."""
 CATALOG_XMIN: Final = Function("xmin", (), OID, _catalog_xmin, takes_context=True)
