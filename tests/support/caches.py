@@ -2,10 +2,11 @@
 
 from collections.abc import Callable
 
-from mynode.base.caches import BUDGET
+from mynode.base.caches import BUDGET, _Results
 
 
-def evict(is_unwanted: Callable[[object], bool]) -> None:
-    """Remove the entries with such keys from all caches."""
+def evict_results(is_unwanted: Callable[[object], bool]) -> None:
+    """Remove the results of `cached` functions for such a first argument."""
     for cache in list(BUDGET.caches):
-        cache.remove(lambda key, _: is_unwanted(key))
+        if isinstance(cache, _Results):
+            cache.remove(lambda key, _: is_unwanted(key[0][0]))

@@ -1,4 +1,4 @@
-"""Caches for what a process derives from statements and definitions: syntax trees, plans, codecs, statistics.
+"""Caches for what a process derives from statements and definitions: syntax trees, plans, types, patterns, codecs.
 
 No such cache has a size of its own. All entries count towards one `BUDGET`, whose limit follows from `max_memory`
 (`base.memory_shares`). So does whatever holds a `Charge`, such as a plan, for as long as it lives and however many
@@ -21,8 +21,9 @@ Invariants:
 from __future__ import annotations
 
 from collections.abc import Callable, Hashable
+from functools import lru_cache, wraps
 from threading import RLock
-from typing import Any, Final
+from typing import Any, Final, override
 from weakref import WeakSet
 
 from mynode.base.limits import DERIVED_BYTES, LONG_TEXTS_CHARS, SHORT_QUERY_CHARS
@@ -33,6 +34,7 @@ _ENTRY_BYTES: Final = 500
 _FEWEST_ENTRIES: Final = 64
 """So many stay even if running statements hold more charges than the limit."""
 _BYTES_PER_SEEN: Final = 4_096
+_OUTSIZED_PARTS: Final = 8
 
 
 class Budget:
@@ -132,14 +134,17 @@ class Cache[Key: Hashable, Entry]:
                 self.discard(key)
             if chars > LONG_TEXTS_CHARS // 4:
                 return
-            charge = Charge(_ENTRY_BYTES + min(chars, SHORT_QUERY_CHARS) * self._bytes_per_char)
-            if BUDGET.kept_bytes > BUDGET.limit_bytes:
-                BUDGET.trim()
-            self._young[key], self._charges[key] = entry, charge
+            self._add(key, min(chars, SHORT_QUERY_CHARS) * self._bytes_per_char, entry)
             if chars > SHORT_QUERY_CHARS:
                 self._long[key] = chars
                 while sum(self._long.values()) > LONG_TEXTS_CHARS:
                     self.discard(next(iter(self._long)))
+
+    def _add(self, key: Key, size_bytes: int, entry: Entry) -> None:
+        charge = Charge(_ENTRY_BYTES + size_bytes)
+        if BUDGET.kept_bytes > BUDGET.limit_bytes:
+            BUDGET.trim()
+        self._young[key], self._charges[key] = entry, charge
 
     def discard(self, key: Key) -> None:
         """Remove the entry, if there is one."""
@@ -165,34 +170,107 @@ class Cache[Key: Hashable, Entry]:
             self.discard(self._old.popitem()[0])
 
 
-def cached[Key: Hashable, Result](
-    bytes_per_char: int, chars: Callable[[Any], int], *, is_one_off: Callable[[Any], bool] | None = None
-) -> Callable[[Callable[[Key], Result]], Callable[[Key], Result]]:
-    """Keeps the results of a function in a `Cache`, except None.
+class _Results(Cache[Hashable, tuple[Any]]):
+    """The results of a `cached` function, each in a tuple, since it may be None.
 
-    Args:
-        chars: the length of a key, in any unit for which a result takes `bytes_per_char`.
-        is_one_off: tells the keys that mostly come only once. Their results are kept only if they come again.
+    Only `functools.lru_cache` finds several arguments without running Python code. So an unbounded one stands in front,
+    with copies of the young entries. It cannot drop one of them, but is refilled quickly.
+
+    Attributes:
+        clear_front: empties it.
     """
 
-    def decorate(compute: Callable[[Key], Result]) -> Callable[[Key], Result]:
-        cache: Cache[Key, Result] = Cache(bytes_per_char)
+    __slots__ = ("_has_outsized", "clear_front")
+
+    def __init__(self) -> None:
+        super().__init__()
+        self.clear_front: Callable[[], None] = lambda: None
+        self._has_outsized = False
+
+    def keep(self, key: Hashable, size_bytes: int, result: Any) -> Any:
+        """Returns the result, or the one that another caller has kept while this one paused.
+
+        A result that would displace too much stays only in front, until the next such result or step of a sweep.
+        """
+        with BUDGET.lock:
+            if (first := self.get(key)) is not None:
+                return first[0]
+            if size_bytes * _OUTSIZED_PARTS <= BUDGET.limit_bytes:
+                self._add(key, size_bytes, (result,))
+            elif self._has_outsized:
+                self.clear_front()
+            else:
+                self._has_outsized = True
+        return result
+
+    @override
+    def discard(self, key: Hashable) -> None:
+        with BUDGET.lock:
+            if key in self._young:
+                self.clear_front()
+            super().discard(key)
+
+    @override
+    def sweep(self, steps_left: int) -> None:
+        if self._has_outsized or not steps_left:
+            self.clear_front()
+            self._has_outsized = False
+        super().sweep(steps_left)
+
+
+def _length(*items: object) -> int:
+    """Texts count their characters, tuples their items, and anything else counts as one character."""
+    chars = 0
+    for item in items:
+        chars += len(item) if isinstance(item, (str, bytes)) else _length(*item) if type(item) is tuple else 1
+    return chars
+
+
+def cached[**P, Result](
+    bytes_per_char: int,
+    chars: Callable[..., int] = _length,
+    *,
+    typed: bool = False,
+    is_one_off: Callable[..., bool] | None = None,
+) -> Callable[[Callable[P, Result]], Callable[P, Result]]:
+    """Keeps the results of a function within the `BUDGET`. The function may pause.
+
+    A result can be evicted while it is in use. If callers compare results by identity, put `interned` below this.
+    A miss costs some microseconds, so a cheap function of the values in a batch is better off with an `lru_cache`.
+
+    Args:
+        chars: the length of the arguments, in any unit for which a result takes `bytes_per_char`.
+        typed: equal arguments of different classes, such as 1 and 1.0, have different results.
+        is_one_off: tells the arguments that mostly come only once. Their results are kept only if they come again.
+            With this, a hit runs Python code.
+    """
+
+    def decorate(compute: Callable[P, Result]) -> Callable[P, Result]:
+        results = _Results()
         seen: set[int] = set()
 
-        def is_repeated(key: Key) -> bool:
+        def is_repeated(key: Hashable) -> bool:
             if len(seen) * _BYTES_PER_SEEN > BUDGET.limit_bytes:
                 seen.clear()
             before = len(seen)
             seen.add(hash(key))
             return len(seen) == before
 
-        def get(key: Key) -> Result:
-            if (result := cache.get(key)) is None:
-                result = compute(key)
-                if result is not None and (is_one_off is None or not is_one_off(key) or is_repeated(key)):
-                    cache.put(key, chars(key), result)
-            return result
+        def find(*args: Any, **named: Any) -> Any:
+            key: Hashable = (args, *named.items())
+            if typed:
+                key = key, *map(type, (*args, *named.values()))
+            if (found := results.get(key)) is not None:
+                return found[0]
+            result = compute(*args, **named)
+            if is_one_off is not None and is_one_off(*args) and not is_repeated(key):
+                return result
+            return results.keep(key, bytes_per_char * chars(*args), result)
 
-        return get
+        get: Callable[..., Result] = find
+        if is_one_off is None:
+            get = front = lru_cache(None, typed)(find)
+            results.clear_front = front.cache_clear
+        return wraps(compute)(get)
 
     return decorate

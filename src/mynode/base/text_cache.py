@@ -1,4 +1,7 @@
-"""A cache for functions of a text. With `lru_cache`, a few hundred long texts would take too much memory."""
+"""Remembers the last few of a stream of texts, which the current statement or batch is about to ask for again.
+
+In `base.caches`, such texts would only displace what lasts. With `lru_cache`, long ones would take too much memory.
+"""
 
 from __future__ import annotations
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Callable, Sequence
-from functools import lru_cache, partial
+from functools import partial
 from typing import Any, Final, NoReturn
 
 import msgspec
@@ -207,7 +207,7 @@ _BINARY: Final[dict[SqlType, _Binary]] = {
 }
 
 
-@lru_cache(1_024)
+@cached(500)
 def _binary(type_: SqlType) -> _Binary:
     if type_ in REGISTERED:
         return _Binary(_encode_object, binary.decode_oid)
@@ -355,7 +355,7 @@ def bound_types(oids: tuple[int, ...]) -> TypeNames:
     return found if any(found) else ()
 
 
-@lru_cache(1_024)
+@cached(300)
 def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     """What reads a value of this type that is not NULL, in the format 0 (text) or 1 (binary). It raises an `SqlError`.
 
@@ -380,7 +380,7 @@ _LOST_IN_PACKING: Final = (BPCHAR, *EXTENDED_TYPES)
 """These stay text even in arrays."""
 
 
-@lru_cache(64)
+@cached(200)
 def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
     """Whether a column only names a type that is not built in, as those of a stored outcome do."""
     return any(column.type is None and type_from_text(column.type_name) is None for column in columns)

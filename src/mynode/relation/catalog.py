@@ -8,13 +8,13 @@ from __future__ import annotations
 
 from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
-from functools import lru_cache
 from itertools import compress, count, repeat
 from operator import attrgetter, is_
 from typing import Any, Final, Literal, TypeAlias
 
 import msgpack
 
+from mynode.base.caches import cached
 from mynode.base.frozen import replace
 from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
 from mynode.mvcc.cluster_version import require_newest
@@ -477,7 +477,7 @@ def changes_catalog(transaction: Transaction) -> bool:
     return bool(written) and not written.keys().isdisjoint(_changed_keys(transaction.database))
 
 
-@lru_cache
+@cached(100)
 def _changed_keys(database: DatabaseId) -> tuple[bytes, bytes]:
     return changed_key(database), temporary_changed_key(database)
 

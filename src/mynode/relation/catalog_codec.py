@@ -45,7 +45,6 @@ types have slots, unless these are the ordinals.
 
 from __future__ import annotations
 
-from functools import lru_cache
 from typing import Any, Final, TypeAlias
 from zlib import crc32
 
@@ -497,7 +496,7 @@ so that equal tables have equal records whichever version wrote them.
 _TYPES: Final = {"INTEGER": BIGINT, "FLOAT": FLOAT, "BPCHAR": BPCHAR}
 
 
-@lru_cache(1_024)
+@cached(500)
 def _encode_type(type_: SqlType) -> str | _Fields:
     single = type_.element or type_
     if type_.collation is not None:

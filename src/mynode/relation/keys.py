@@ -49,10 +49,10 @@ id are stored in the order of their insertion.
 from __future__ import annotations
 
 from enum import Enum
-from functools import lru_cache
 from struct import Struct
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.mvcc.keyspace import CATALOG, COLLECTED, FIRST_DATABASE, INDEXES, ROWS, DatabaseId
 from mynode.relation.names import TEMPORARY, RelationKey
 
@@ -152,7 +152,7 @@ def tables_range(database: DatabaseId) -> tuple[bytes, bytes]:
     return prefix + _TABLES, prefix + _TABLES_END
 
 
-@lru_cache(1_024)
+@cached(4)
 def table_record_key(key: RelationKey, database: DatabaseId) -> bytes:
     """The key of the record of a table or view."""
     return _names(database) + _TABLES + key.encode()

@@ -22,9 +22,9 @@ from __future__ import annotations
 import re
 from collections.abc import Collection
 from contextvars import ContextVar
-from functools import lru_cache
 from typing import Final, NewType, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.roles import SUPERUSER, identity
 
@@ -92,7 +92,7 @@ def for_role(path: SearchPath, role: str, closed: Collection[str] = ()) -> Searc
     return _resolved(written, role, frozenset(closed)) if "$user" in written or closed else written
 
 
-@lru_cache(maxsize=256)
+@cached(8)
 def _resolved(written: SearchPath, role: str, closed: frozenset[str]) -> SearchPath:
     names = (role if name == "$user" else name for name in written)
     resolved = _PathOfRole(name for name in names if name not in closed)
@@ -100,7 +100,7 @@ def _resolved(written: SearchPath, role: str, closed: frozenset[str]) -> SearchP
     return resolved
 
 
-@lru_cache(maxsize=256)
+@cached(8)
 def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
     """The schemas that a value of the setting `search_path` names. Raises `InvalidParameterValueError`.
 

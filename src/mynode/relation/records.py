@@ -18,7 +18,7 @@ A slot can also hold a pointer to its value (`long_values`). This module treats 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence, Set
-from functools import lru_cache, partial
+from functools import partial
 from itertools import repeat
 from operator import itemgetter
 from struct import Struct
@@ -30,6 +30,7 @@ import msgspec
 from msgspec.msgpack import Ext
 from msgspec.structs import astuple, replace
 
+from mynode.base.caches import cached
 from mynode.base.limits import LONG_BYTES, MAX_ROW_BYTES
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
@@ -161,7 +162,7 @@ def scan_decoder(table: Table, unused: Set[int]) -> Decoder:
     return Decoder(ROW_CACHE, decode, is_slow)
 
 
-@lru_cache(256)
+@cached(300)
 def _typed_decoder(slots: tuple[object, ...], padding: bytes | None) -> Callable[[bytes], list[Row]]:
     """For joined records with these types. Short ones are filled up from the record `padding`."""
     decoder = partial(msgspec.msgpack.Decoder, ext_hook=lambda code, data: unpack_stored(code, bytes(data)))

@@ -17,7 +17,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Sequence
 from dataclasses import fields
-from functools import lru_cache
 from itertools import chain
 from operator import attrgetter
 from typing import Annotated, Any, Final, TypeAlias, assert_never
@@ -214,7 +213,7 @@ def _unpack(data: bytes) -> Any:
     return msgpack.unpackb(data, use_list=False, ext_hook=_extension)
 
 
-@lru_cache(1_024)
+@cached(12)
 def _type(data: bytes) -> SqlType:
     if isinstance(found := _unpack(data), int):
         return type_of_oid(found) or UNKNOWN

@@ -13,9 +13,10 @@ import difflib
 from collections.abc import Collection, Container, Mapping
 from dataclasses import dataclass, field, replace
 from datetime import UTC, tzinfo
-from functools import cached_property, lru_cache
+from functools import cached_property
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.limits import (
     KIB,
@@ -338,7 +339,7 @@ class Effective:
         return self.milliseconds(name) if name in self.changed else None
 
 
-_effective: Final = lru_cache(256)(Effective)
+_effective: Final = cached(50)(Effective)
 
 
 def find_setting(name: str, position: int | None) -> Setting:

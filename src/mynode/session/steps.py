@@ -9,6 +9,7 @@ from typing import Final
 
 import msgpack
 
+from mynode.base.caches import cached
 from mynode.base.errors import ErrorSubject, MyNodeError, QueryCanceledError, ReserveError
 from mynode.base.frozen import Frozen
 from mynode.base.remote_errors import RemoteError, error_from_wire
@@ -124,7 +125,7 @@ def decode_result(result: bytes) -> WriteResult | MyNodeError:
             raise AssertionError(f"an outcome of {len(other)} elements")
 
 
-@lru_cache(64)  # A connection keeps its encoders for as long as it gets the same object.
+@cached(12)  # A connection keeps its encoders for as long as it gets the same object.
 def _columns(shape: tuple[tuple[str, str], ...]) -> tuple[ColumnInfo, ...]:
     return tuple(ColumnInfo(name, type_name) for name, type_name in shape)
 

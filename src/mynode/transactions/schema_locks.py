@@ -31,11 +31,11 @@ Validating the whole catalog from the start would be simpler, but then any two c
 from __future__ import annotations
 
 from collections.abc import Hashable, Iterable, Mapping, Set
-from functools import lru_cache
-from typing import Final, TypeAlias
+from typing import TypeAlias
 
 import msgpack
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
@@ -59,8 +59,6 @@ lazy from mynode.relation.subscriptions import decode_subscription
 
 _Change: TypeAlias = tuple[bytes, bytes | None, bytes | None]
 """The key of a record, its old value and its new value."""
-
-_KEPT_RECORDS: Final = 256
 
 
 def schema_locks_of(view: ReadView, writes: Iterable[Write]) -> Locks:
@@ -136,7 +134,7 @@ class _Record(Frozen):
     is_private: bool
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(4)
 def _record(key: bytes, value: bytes | None) -> _Record:
     kind, database, name = record_kind(key)
     reader = _Reader(database)

@@ -40,11 +40,13 @@ from collections.abc import Callable, Iterable, Iterator
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import IntEnum
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 from operator import methodcaller
 from typing import Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
+from mynode.base.interned import interned
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
@@ -157,7 +159,7 @@ class CastLevel(IntEnum):
     EXPLICIT = 2
 
 
-class Cast(Frozen):
+class Cast(Frozen, weakref=True):
     """The conversion of values of one type to another.
 
     Attributes:
@@ -174,7 +176,6 @@ MOST: Final = {SMALLINT: MAX_SMALLINT, INTEGER: MAX_INTEGER, BIGINT: MAX_BIGINT}
 """The greatest value of each integer type. The least value is `-MOST - 1`."""
 _MOST_INTEGER_DIGITS: Final = 20
 _OIDS: Final = (OID, INTEGER, BIGINT)
-_KEPT_CASTS: Final = 1_024
 
 
 @cache
@@ -383,7 +384,8 @@ _CASTS: Final = (
 _BY_TYPES: Final = {(cast.source, cast.target): cast for cast in _CASTS}
 
 
-@lru_cache(_KEPT_CASTS)
+@cached(200)
+@interned
 def _built_in(source: SqlType, target: SqlType) -> Cast | None:
     """The hundreds of casts to and from texts are made on demand."""
     if target in TEXTS and (source in _NOT_TEXTS or source in (RECORD, RECORD_ARRAY)):
@@ -425,14 +427,16 @@ def find_cast(source: SqlType, target: SqlType, level: CastLevel) -> Cast | None
     return cast if cast is not None and cast.level <= level else None
 
 
-@lru_cache(_KEPT_CASTS)
+@cached(200)
+@interned
 def _of_ranges(source: SqlType, target: SqlType) -> Cast | None:
     if source.multirange and target.subtype is source:
         return Cast(source, target, CastLevel.EXPLICIT, lambda value: Multirange(value.parts))
     return _of_enum(source, target)
 
 
-@lru_cache(_KEPT_CASTS)
+@cached(200)
+@interned
 def _of_late_type(source: SqlType, target: SqlType) -> Cast | None:
     """Like the text types, CITEXT can be cast to and from every type by its text form."""
     if source.collation or target.collation:
@@ -473,7 +477,8 @@ def _recollator(type_: SqlType, collation: Collating | None) -> Converter:
     return change if type_.element is None else partial(change_elements, change=change)
 
 
-@lru_cache(1_024)
+@cached(200)
+@interned
 def _of_enum(source: SqlType, target: SqlType) -> Cast | None:
     """The cast between a text and a type without other casts, such as an enumerated type or a row type."""
     if target in TEXTS:
@@ -481,7 +486,8 @@ def _of_enum(source: SqlType, target: SqlType) -> Cast | None:
     return Cast(source, target, CastLevel.EXPLICIT, partial(parse_text, target=target)) if source in TEXTS else None
 
 
-@lru_cache(_KEPT_CASTS)
+@cached(200)
+@interned
 def _between_rows(source: SqlType, target: SqlType) -> Cast | None:
     """The cast between row values, entry by entry."""
     if target is RECORD:
@@ -506,7 +512,8 @@ def _between_rows(source: SqlType, target: SqlType) -> Cast | None:
     return Cast(source, target, max(cast.level for cast in casts), convert)
 
 
-@lru_cache(1_024)
+@cached(200)
+@interned
 def _between_arrays(source: SqlType, target: SqlType) -> Cast | None:
     """The cast between arrays whose elements can be cast."""
     if source.element is None or target.element is None or target in VECTORS or target is RECORD_ARRAY:

@@ -12,9 +12,9 @@ from __future__ import annotations
 import re
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import lru_cache
 from typing import Final, NamedTuple
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.limits import MAX_NESTING
 from mynode.base.sql_errors import (
@@ -42,7 +42,6 @@ METHODS: Final = frozenset(_MOST_ARGUMENTS)
 _COMPARISONS: Final = frozenset(("==", "!=", "<", "<=", ">", ">="))
 _MOST_NODES: Final = 500
 """The maximum number of nodes in a path. Nodes can nest, so this must stay below Python's recursion limit."""
-_KEPT: Final = 256
 _LONGEST_ARGUMENT: Final = 100
 
 _POWERS: Final = {"||": 0, "&&": 1, **dict.fromkeys((*_COMPARISONS, "starts with"), 2)} | {
@@ -181,7 +180,7 @@ def _too_long() -> ProgramLimitExceededError:
 # --- the parser ------------------------------------------------------------------------------------------------------
 
 
-@lru_cache(_KEPT)
+@cached(60)
 def parsed(text: str) -> JsonPath:
     """The tree of a path.
 

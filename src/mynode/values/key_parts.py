@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Callable, Iterable, Sequence
-from functools import lru_cache
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.values import key_codec as codec
 from mynode.values.distant_times import date_of_ordinal
 from mynode.values.infinite_times import infinite_date, sign_of_extreme
@@ -48,7 +48,7 @@ def is_flat(type_: SqlType) -> bool:
     return type_.category in _FLAT or type_.base in (UUID, BYTEA, CITEXT)
 
 
-@lru_cache(64)
+@cached(2_000)
 def matcher(descending: Sequence[bool]) -> Match:
     """Matches one value for each of these columns, each as a group."""
     return re.compile("".join(f"({_value(each)})" for each in descending).encode(), re.DOTALL).match

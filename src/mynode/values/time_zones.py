@@ -30,6 +30,7 @@ from zlib import crc32
 
 import tzdata
 
+from mynode.base.caches import cached
 from mynode.base.process.installation import loading
 from mynode.base.sql_errors import InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.distant_times import DistantTimestamp, by_twin, twin_of
@@ -212,7 +213,7 @@ class _Abbreviation(tzinfo):
         return None
 
 
-@lru_cache(64)
+@cached(100)
 def _abbreviations(name: str) -> dict[str, list[int]]:
     """The offsets in seconds of each abbreviation in a zone's file (RFC 8536). The newest one comes last."""
     if name.lower() not in _names():
@@ -250,7 +251,7 @@ class NamedZone(NamedTuple):
     zone: tzinfo
 
 
-@lru_cache(64)
+@cached(20)
 def setting_zone(name: str) -> NamedZone:
     """The zone for the setting `timezone`. Raises `InvalidParameterValueError`.
 
@@ -288,7 +289,7 @@ def fixed_zone(sign: str, hours: int, minutes: int, seconds: int = 0) -> tzinfo:
     return timezone(-offset if sign == "-" else offset)
 
 
-@lru_cache(256)
+@cached(1_500)
 def _zone(name: str) -> tzinfo | None:
     minutes = _OFFSETS.get(name.lower().removeprefix("etc/"))
     if minutes is not None:

@@ -62,13 +62,14 @@ from dataclasses import dataclass, field, replace
 from datetime import date, datetime, time
 from decimal import Decimal
 from enum import Enum
-from functools import cache, lru_cache
+from functools import cache
 from operator import attrgetter
 from threading import RLock
 from types import NoneType
 from typing import Any, Final, NamedTuple, TypeAlias
 from weakref import WeakValueDictionary
 
+from mynode.base.caches import cached
 from mynode.base.interned import interned
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
@@ -399,7 +400,6 @@ RECORD_ARRAY: Final = SqlType("record[]", RECORD.array_oid, category=Category.AR
 VOID: Final = SqlType("void", 2278, 0, 4)
 """The result of a function that returns nothing. Its value is the empty text."""
 _MOST_ENTRIES: Final = 4_096
-_KEPT_RECORDS: Final = 1_024
 SAME_AS_TEXT: Final = (VARCHAR, NAME, CHAR_BYTE, REFCURSOR)
 """Types without operators and functions of their own.
 
@@ -454,7 +454,7 @@ COMPARABLE_TYPES: Final = tuple(type_ for type_ in STORED_TYPES if type_ not in 
 """The types for which `is_comparable` is true."""
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(16)
 def record_of(fields: tuple[tuple[str, SqlType], ...], origin: int = 0, slots: tuple[int, ...] = ()) -> SqlType:
     """The type of row values (see `records`) whose entries have these names and types.
 
@@ -616,7 +616,7 @@ def type_named(name: str, arguments: tuple[int, ...] = ()) -> SqlType | None:
     raise SqlSyntaxError(f'type modifier is not allowed for type "{type_}"')
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(20)
 def type_from_text(text: str) -> SqlType | None:
     """The type with this `SqlType.name`, if there is one. Raises the errors of `type_named`."""
     form = _TEXT_FORM.fullmatch(text.upper())
@@ -687,7 +687,7 @@ def interval_name(fields: int, digits: int) -> str:
     return f"interval {words.lower()}".strip() + (f"({digits})" if digits != FULL_PRECISION else "")
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(20)
 def _modified(base: SqlType, name: str, modifiers: tuple[int, ...]) -> SqlType:
     return replace(base, name=name, modifiers=modifiers, unmodified=base)
 
@@ -753,7 +753,7 @@ def array_of(element: SqlType) -> SqlType | None:
     return replace(base, name=f"{element}[]", unmodified=base, element=element)
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(300)
 def _array_of_rows(element: SqlType) -> SqlType:
     return replace(RECORD_ARRAY, element=element)
 
@@ -761,13 +761,13 @@ def _array_of_rows(element: SqlType) -> SqlType:
 # --- domains ---------------------------------------------------------------------------------------------------------
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(30)
 def domain_type(name: str, oid: int, array_oid: int, plain: SqlType) -> SqlType:
     """The whole type of a domain over `plain`."""
     return replace(plain, unmodified=plain.base, preferred=False, domain=Domain(name, oid, array_oid, plain))
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(100)
 def with_whole_parts(base: SqlType, wholes: tuple[SqlType, ...]) -> SqlType:
     """The whole type of a row whose entries have these whole types, or of an array whose elements have the only one."""
     if base.element is not None:
@@ -799,7 +799,7 @@ def collated(whole: SqlType, collation: Collating | None) -> SqlType:
     return whole if whole.collation == collation else _collated(whole, collation or whole.base.collation)
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(150)
 def _collated(whole: SqlType, collation: Collating | None) -> SqlType:
     base, element = whole.base, whole.element and collated(whole.element, collation)
     new = replace(whole, unmodified=base, element=element, collation=collation)
@@ -882,7 +882,7 @@ TYPE_KEYWORDS: Final = frozenset((*_GRAMMAR_ONLY, "bit", "char", "interval", "nu
 _ONLY_SPELLINGS: Final = (*_GRAMMAR_ONLY, "double", "string")
 
 
-@lru_cache(_KEPT_RECORDS)
+@cached(1)
 def is_in_pg_type(name: str) -> bool:
     """Whether PostgreSQL's `pg_type` has a built-in type of exactly this name. `type_named` accepts more."""
     single = name.removeprefix("_").strip('"')

@@ -1,12 +1,19 @@
 """The budget of derived objects, and the pool in which it competes with the caches of data."""
 
 from dataclasses import dataclass
+from weakref import WeakSet, ref
 
 from hypothesis import given, strategies
 
 from mynode.base.caches import SWEEP_STEPS, Cache, Charge, cached
 from mynode.base.limits import MIB
 from mynode.base.memory_shares import CachePool
+from mynode.sql.functions.conversions import cast_function
+from mynode.sql.functions.function import Function
+from mynode.sql.functions.registry import resolve_operator
+from mynode.values.casts import CastLevel, find_cast
+from mynode.values.types import TEXT, Category, SqlType, array_of, type_from_text
+from tests.support.caches import evict_results
 
 
 def test_an_object_counts_once_and_until_its_last_cache_lets_go(small_budget) -> None:
@@ -44,6 +51,67 @@ def test_keys_that_come_once_can_be_left_out(small_budget) -> None:
     assert [split(f"a {number}") for number in range(2)] == [["a", "0"], ["a", "1"]]
     assert small_budget.kept_bytes == 0
     assert split("a 0") is split("a 0")
+
+
+def test_results_are_kept_by_all_arguments(small_budget) -> None:
+    calls = []
+    loose, typed = (cached(1, typed=each)(lambda *args, **named: calls.append(args)) for each in (False, True))
+    for _ in range(3):
+        assert {loose(1, 2), loose(1.0, 2), loose(1, last=2), typed(3), typed(3.0)} == {None}
+        small_budget.sweep()
+    assert repr(calls) == "[(1, 2), (1,), (3,), (3.0,)]"
+
+
+def test_results_stay_within_the_budget_and_those_in_use_stay(small_budget) -> None:
+    made = WeakSet()
+    get = cached(10_000)(lambda _: made.add(result := Result()) or result)
+    used = get(-1)
+    for number in range(1_000):
+        get(number)
+        assert get(-1) is used
+    assert 150 < len(made) < 200
+
+
+def test_an_outsized_result_displaces_nothing_and_leaves_soon(small_budget) -> None:
+    get = cached(1_000)(lambda _: Result())
+    short, long = get("a"), ref(get("a" * 5_000))
+    assert get("a" * 5_000) is long()
+    longer = ref(get("a" * 5_001))
+    assert long() is None
+    small_budget.sweep()
+    assert longer() is None
+    assert get("a") is short
+
+
+def test_callers_that_overlap_get_the_same_result(small_budget) -> None:
+    inner = []
+
+    @cached(1)
+    def get(key: str) -> Result:
+        if not inner:
+            inner.append(None)
+            inner.append(get(key))
+        return Result()
+
+    assert get("a") is inner[1]
+
+
+def test_bound_expressions_stay_equal_when_the_caches_are_emptied() -> None:
+    mood = SqlType("mood", 90_001, 90_002, category=Category.ENUM, labels=("sad", "glad"), slots=(0, 1))
+    moods, span = array_of(mood), type_from_text("int4range")
+
+    def functions() -> list[Function]:
+        evict_results(lambda first: first in (mood, span, TEXT, "<"))
+        return [
+            *(resolve_operator("<", (each, each), 0) for each in (mood, moods, span)),
+            *(cast_function(find_cast(TEXT, each, CastLevel.EXPLICIT)) for each in (mood, moods, span)),
+        ]
+
+    assert functions() == functions()
+
+
+class Result:
+    """Can be referred to weakly."""
 
 
 @dataclass

@@ -3,8 +3,9 @@
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache, partial
+from functools import partial
 
+from mynode.base.interned import interned
 from mynode.base.sql_errors import CheckViolationError, NotNullViolationError
 from mynode.relation.schema import UserType
 from mynode.sql.binding.bound_trees import bound
@@ -81,7 +82,7 @@ def in_domain(value: Expression, domain: UserType | None, ids: ColumnIds, bind: 
     return Chain(same.id, (value, checked_value(same, domain, ids, bind)))
 
 
-@lru_cache(1_024)
+@interned
 def _enforcing(domain: UserType, full_name: str) -> Function:
     names = [check.name for each in domain.lineage() for check in each.checks]
     not_null = any(each.not_null for each in domain.lineage())

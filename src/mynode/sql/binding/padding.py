@@ -11,9 +11,10 @@ Invariant: a value whose type is not BPCHAR is never a `Padded`. By the older ru
 from __future__ import annotations
 
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Final
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned
 from mynode.sql.binding.older_rules import by_older_rules
 from mynode.sql.binding.whole_types import deep, shared, whole_type
 from mynode.sql.functions.function import Function
@@ -27,7 +28,8 @@ _PADDED: Final = "padded"
 _UNPADDED: Final = Function("unpadded", (BPCHAR,), BPCHAR, str, "str({0})")
 
 
-@lru_cache(1_024)
+@cached(50)
+@interned
 def _converting(name: str, whole: SqlType, result: SqlType) -> Function | None:
     convert = for_parts(whole, padder if name == _PADDED else in_texts)
     return convert and Function(name, (whole.base,), result, convert)

@@ -7,9 +7,11 @@ entry that no implicit cast fits to that type must be NULL. Anything else is ref
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache, partial
+from functools import partial
 from typing import Any
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.sql.functions.function import Function
 from mynode.values.arrays import change_elements
@@ -35,7 +37,8 @@ def with_known_entries(row: SqlType, other: SqlType) -> SqlType:
     return row if fields == row.fields else record_of(fields)
 
 
-@lru_cache(1_024)
+@cached(300)
+@interned
 def entry_check(source: SqlType, target: SqlType) -> Function | None:
     """A function that returns its argument if that fits the target. None if every value does."""
     check = _check(source, target)

@@ -15,9 +15,9 @@ from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache
 from typing import Final
 
+from mynode.base.interned import interned
 from mynode.relation.schema import UserType
 from mynode.sql.binding.derivation import merged, own_collation
 from mynode.sql.binding.names import attributes_of, is_in_index
@@ -197,13 +197,13 @@ def with_elements_of(call: Call, operands: Sequence[Expression]) -> Call:
     return returning(call, element if call.type is single else array_of(element) or call.type)
 
 
-@lru_cache(1_024)
+@interned
 def _for_elements(function: Function, single: SqlType) -> Function:
     """A function for arrays of TEXT, with the result that it has for VARCHAR or another type that borrows it."""
     result = single if function.result is TEXT else array_of(single) or function.result
     return replace(function, result=result, columns=tuple((name, result) for name, _ in function.columns))
 
 
-@lru_cache(1_024)
+@interned
 def _unchanged(type_: SqlType, name: str) -> Function:
     return Function(name, (type_,), type_, lambda value: value, "{0}")

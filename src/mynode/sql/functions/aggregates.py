@@ -6,10 +6,11 @@ import math
 import operator
 from collections.abc import Callable, Iterable, Sequence
 from decimal import Decimal
-from functools import lru_cache, partial, reduce
+from functools import partial, reduce
 from itertools import chain
 from typing import Any, Final, TypeAlias
 
+from mynode.base.interned import interned
 from mynode.base.limits import MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import MOST_AT_ONCE, with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
@@ -209,7 +210,7 @@ def _extreme(name: str, type_: SqlType) -> Aggregate:
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, inline=inline, merge=_merging(step))
 
 
-@lru_cache(1_024)
+@interned
 def extreme_of(name: str, type_: SqlType) -> Aggregate:
     """`min` or `max` for an enumerated type, a row or an array."""
     key: Callable[[Any], Any] = type_.labels.index if type_.labels else order_key_for(type_)
@@ -217,7 +218,7 @@ def extreme_of(name: str, type_: SqlType) -> Aggregate:
     return Aggregate(name, type_, type_, None, step, _same, nullable=True, merge=_merging(step))
 
 
-@lru_cache(1_024)
+@interned
 def any_value_of(type_: SqlType) -> Aggregate:
     """`any_value`. It returns the first value that is not NULL."""
 

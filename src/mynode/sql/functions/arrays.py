@@ -8,14 +8,15 @@ from __future__ import annotations
 from bisect import bisect_right
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import partial
 from heapq import merge
 from math import prod
 from operator import add, eq, ge, gt, le, lt, ne
 from typing import Any, Final
 from uuid import UUID
 
-from mynode.base.interned import interned
+from mynode.base.caches import cached
+from mynode.base.interned import interned, interned_each
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     ArraySubscriptError,
@@ -461,10 +462,10 @@ def _unless_null(change: Callable[..., Array]) -> Implementation:
 
 
 _INTEGERS: Final = array_of(INTEGER) or INTEGER
-_KEPT: Final = 1_024
 
 
-@lru_cache(_KEPT)
+@cached(20_000)
+@interned_each
 def functions_for(single: SqlType) -> Sequence[Function]:
     """The operators and functions for a type of row values, an enumerated or an extended type, and for arrays of it."""
     array = array_of(single) or single
@@ -620,7 +621,7 @@ def _array_agg(
     )
 
 
-@lru_cache(_KEPT)
+@interned
 def array_agg_of(element: SqlType) -> Aggregate:
     """`array_agg` for a type that is not among the built-in ones."""
     return _array_agg(element, array_of(element) or element, within_limits if element.element is None else _stacked)

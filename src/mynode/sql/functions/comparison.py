@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Iterator
-from functools import lru_cache
 from typing import Final
 
+from mynode.base.interned import interned, interned_each
 from mynode.sql.functions.function import Function, Implementation
 from mynode.values.compare import (
     float_equal,
@@ -76,6 +76,7 @@ MIRRORED: Final = {"=": "=", "<>": "<>", "<": ">", "<=": ">=", ">": "<", ">=": "
 ENUM_ORDERS: Final = {"<": "enum_lt", "<=": "enum_le", ">": "enum_gt", ">=": "enum_ge"}
 
 
+@interned_each
 def comparisons_of_enum(symbol: str, type_: SqlType) -> list[Function]:
     """The comparison with this symbol, if there is one. It uses the declared label order, which no index follows."""
     if symbol not in _PYTHON_OPERATORS:
@@ -87,7 +88,7 @@ def comparisons_of_enum(symbol: str, type_: SqlType) -> list[Function]:
     return [Function(ENUM_ORDERS[symbol], (type_, type_), BOOLEAN, lambda a, b: compare(ordinal_of(a), ordinal_of(b)))]
 
 
-@lru_cache(1_024)
+@interned
 def ordinal_of_label(type_: SqlType) -> Function:
     """The function that returns the sort key of an enumerated value."""
     ordinals = {label: ordinal for ordinal, label in enumerate(type_.labels)}

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 import operator
 from collections.abc import Callable
-from functools import lru_cache
 from typing import Any, Final
 
+from mynode.base.interned import interned
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import UndefinedFunctionError
 from mynode.sql.functions.function import Function
@@ -32,10 +32,7 @@ def _less(type_: SqlType) -> Callable[[Any, Any], bool]:
     return operator.lt if type_ in SHORT_TYPES else by_keys
 
 
-_KEPT: Final = 1_024
-
-
-@lru_cache(_KEPT)
+@interned
 def choice(name: str, type_: SqlType) -> Function:
     """`greatest`, `least` or `nullif` for this type. Raises `UndefinedFunctionError` if its values have no order."""
     if not is_comparable(type_):

@@ -17,13 +17,13 @@ from itertools import accumulate, pairwise
 from string import punctuation
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.sql_errors import (
     DatetimeOverflowError,
     InvalidDatetimeError,
     InvalidTimeZoneOffsetError,
     ProgramLimitExceededError,
 )
-from mynode.base.text_cache import text_cache
 from mynode.sql.functions.date_templates import ROMAN_MONTHS, date_items
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.templates import Item
@@ -317,7 +317,7 @@ _PLAIN: Final = {"YYYY": 4, "MM": 2, "DD": 2, "HH24": 2, "MI": 2, "SS": 2, "US":
 """The arguments of `datetime`, and their digits."""
 
 
-@text_cache(entries=256, chars=_MOST_CHARS)
+@cached(100)
 def _plain_form(template: str) -> tuple[re.Pattern[str], tuple[str, ...]] | None:
     """What `to_char` writes, if the template has only the first three or more of `_PLAIN` and single characters."""
     items = date_items(template)

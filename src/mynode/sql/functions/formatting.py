@@ -6,9 +6,9 @@ import re
 from collections.abc import Iterable, Iterator
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, NullValueNotAllowedError, ProgramLimitExceededError
-from mynode.base.text_cache import text_cache
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.strings import concatenate, pad_left, pad_right, replace
 from mynode.sql.syntax.keywords import COLUMN_ONLY, FUNCTION_ONLY, JSON_CONSTRUCTS, RESERVED, words
@@ -98,7 +98,7 @@ def _pieces(template: str) -> Iterator[str | tuple[str, ...]]:
     yield template[end:]
 
 
-@text_cache(entries=256, chars=65_536)
+@cached(30)
 def _kept_pieces(template: str) -> Iterable[str | tuple[str, ...]]:
     return [piece for piece in _pieces(template) if piece]
 

@@ -3,10 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
-from functools import lru_cache, partial
+from functools import partial
 from itertools import islice
 from typing import Final, NamedTuple
 
+from mynode.base.caches import cached
 from mynode.base.sql_errors import InvalidParameterValueError, SingletonJsonItemRequiredError, StatementTooComplexError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.json_times import time_text
@@ -18,7 +19,6 @@ lazy from mynode.sql.functions.json_searches import SUPPRESSED, Item, Items, Pat
 lazy from mynode.values.json_paths import parsed
 
 _NO_VARIABLES: Final = Jsonb("{}")
-_KEPT: Final = 256
 
 
 class _Compiled(NamedTuple):
@@ -26,7 +26,7 @@ class _Compiled(NamedTuple):
     exists: Callable[[Scope], bool]
 
 
-@lru_cache(_KEPT)
+@cached(300)
 def _compiled(path: str, in_zone: bool) -> _Compiled:
     root, strict = parsed(path)
     compiler = PathCompiler(lax=not strict, forgives=not strict, in_zone=in_zone)

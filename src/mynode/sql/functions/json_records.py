@@ -4,9 +4,11 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import partial
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned, interned_each
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidParameterValueError, InvalidTextRepresentationError
 from mynode.sql.functions.function import Function
 from mynode.sql.functions.input_checks import input_error
@@ -36,7 +38,7 @@ JSON_RECORDS: Final = tuple(
 """Functions that need a column definition list in FROM. `with_columns` specializes them for that list."""
 
 
-@lru_cache(1_024)
+@interned
 def with_columns(name: str, columns: tuple[tuple[str, SqlType], ...]) -> Function:
     """One of `JSON_RECORDS` for these names and types of columns."""
     type_ = next(function.parameters[0] for function in JSON_RECORDS if function.name == name)
@@ -47,7 +49,8 @@ def with_columns(name: str, columns: tuple[tuple[str, SqlType], ...]) -> Functio
     return returning(name, (type_,), tuple((column, declared.base) for column, declared in columns), rows)
 
 
-@lru_cache(1_024)
+@cached(4_000)
+@interned_each
 def populating(row: SqlType) -> Sequence[Function]:
     """`json_populate_record(base, document)` and its relatives for a row type. `base` supplies the missing values."""
     found: list[Function] = []
@@ -104,12 +107,12 @@ def _records(name: str, columns: _Columns, base: Record | None, document: Json |
         yield Record(names, tuple(values))
 
 
-@lru_cache(1_024)
+@cached(20)
 def _readers(columns: _Columns) -> tuple[tuple[str, ...], tuple[_Reader, ...]]:
     return tuple(column for column, _ in columns), tuple(reader(type_) for _, type_ in columns)
 
 
-@lru_cache(1_024)
+@cached(1_000)
 def reader(type_: SqlType) -> _Reader:
     """From a part of a document to a value of the type. Raises the errors of `parse_text` and of its modifiers."""
     if type_ in (JSON, JSONB):

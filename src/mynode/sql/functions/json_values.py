@@ -9,12 +9,13 @@ import math
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from datetime import date, datetime
 from decimal import Decimal
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 from itertools import filterfalse, product
 from operator import attrgetter
 from types import NoneType, UnionType
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.limits import MAX_JSON_DEPTH, MAX_ROW_BYTES, PORTION
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
@@ -107,12 +108,12 @@ def _jsonb(text: str) -> Jsonb:
     return Jsonb(text)
 
 
-@lru_cache(256)
+@cached(16)
 def _labels(names: tuple[str, ...], colon: str) -> _Labels:
     return dict(enumerate([quoted(name) + colon for name in names]))
 
 
-@lru_cache(256)
+@cached(16)
 def _canonical_labels(names: tuple[str, ...]) -> _Labels:
     last = {name: ordinal for ordinal, name in enumerate(names)}
     return {last[name]: f"{quoted(name)}: " for name in sorted_keys(last)}

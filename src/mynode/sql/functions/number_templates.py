@@ -12,9 +12,9 @@ from __future__ import annotations
 import math
 from dataclasses import dataclass, replace
 from decimal import ROUND_HALF_UP, Decimal
-from functools import lru_cache
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
     SqlSyntaxError,
@@ -46,7 +46,6 @@ _ROMAN: Final = (
     (1, "I"),
 )
 _LONGEST_SHARED: Final = 200
-_KEPT_SHAPES: Final = 512
 _HIDDEN: Final = dict.fromkeys(map(ord, "0123456789"), 0)
 _MAX_INT4: Final = 2**31 - 1
 """Up to this number, PostgreSQL formats integers with EEEE like floats. Larger numbers are an error for RN."""
@@ -346,7 +345,7 @@ def _signed(template: str, decimals: int, number: str) -> str:
     return _format_for(template, decimals, shape).format(*filter(str.isdigit, digits))
 
 
-@lru_cache(_KEPT_SHAPES)
+@cached(4)
 def _format_for(template: str, decimals: int, shape: str) -> str:
     """The format for `str.format`, given a number with NUL in place of digits. No text of SQL contains NUL."""
     return _written(template, decimals, shape).replace("{", "{{").replace("}", "}}").replace("\0", "{}")

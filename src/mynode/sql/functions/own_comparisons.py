@@ -7,16 +7,14 @@ the operator's function and has its volatility, so that the optimizer is as care
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
-from functools import lru_cache
-from typing import Any, Final
+from typing import Any
 
+from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.sql.functions.function import Function
 from mynode.values.arrays import Array, elements
 from mynode.values.records import Record
 from mynode.values.types import ANY, BOOLEAN, SqlType, Value
-
-_KEPT: Final = 256
 
 
 def _test(compare: Function, context: object, left: Value, right: Value) -> Value:
@@ -39,7 +37,7 @@ def _made_of(compare: Sequence[Function], word: str, result: SqlType, run: Calla
     )
 
 
-@lru_cache(_KEPT)
+@interned
 def distinct_by(equal: Function) -> Function:
     """`left IS DISTINCT FROM right`."""
 
@@ -52,7 +50,7 @@ def distinct_by(equal: Function) -> Function:
     return _made_of((equal,), "distinct", BOOLEAN, run)
 
 
-@lru_cache(_KEPT)
+@interned
 def null_if_by(equal: Function, type_: SqlType) -> Function:
     """`NULLIF(left, right)`, whose first argument has this type."""
 
@@ -72,7 +70,7 @@ def _decided(results: Iterable[Value], *, decisive: bool) -> bool | None:
     return None if has_null else not decisive
 
 
-@lru_cache(_KEPT)
+@interned
 def quantified_by(compare: Function, *, with_all: bool) -> Function:
     """`left operator ANY (array)`, or ALL."""
 
@@ -84,7 +82,7 @@ def quantified_by(compare: Function, *, with_all: bool) -> Function:
     return _made_of((compare,), "all" if with_all else "any", BOOLEAN, run)
 
 
-@lru_cache(_KEPT)
+@interned
 def rows_quantified_by(compare: tuple[Function, ...], *, with_all: bool) -> Function:
     """Like `quantified_by`, for a row and the rows of a sub-query. No rows are given as NULL."""
 

@@ -22,6 +22,7 @@ from functools import lru_cache
 from itertools import count
 from typing import Final, NamedTuple
 
+from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidEscapeSequenceError, ProgramLimitExceededError
 from mynode.sql.functions.function import Failure, Function
@@ -121,7 +122,7 @@ def _uses(pattern: str) -> Iterator[int]:
     return count()
 
 
-@lru_cache(_KEPT)
+@cached(60)
 def _expression(pattern: str, escape: str, folds: bool) -> re.Pattern[str]:
     """Atomic groups keep the regular expression from going back over segments already found."""
     first, *rest = map(_source, _segments(pattern, escape, folds))

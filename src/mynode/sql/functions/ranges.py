@@ -7,11 +7,13 @@ from __future__ import annotations
 
 from bisect import bisect_right
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from functools import lru_cache, partial
+from functools import partial
 from itertools import product
 from operator import attrgetter
 from typing import Final, TypeAlias
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned, interned_each
 from mynode.base.sql_errors import DataExceptionError, NullValueNotAllowedError, SqlSyntaxError
 from mynode.sql.functions.arrays import functions_for
 from mynode.sql.functions.function import Aggregate, Function, Implementation
@@ -33,7 +35,6 @@ from mynode.values.ranges import (
 from mynode.values.types import BOOLEAN, TEXT, SqlType, Value, multirange_of
 
 _Ranges: TypeAlias = Range | Multirange
-_KEPT_TYPES: Final = 256
 _BRACKETS: Final = ("[)", "[]", "(]", "()")
 
 
@@ -127,7 +128,7 @@ def collected(*ranges: Range | None) -> Multirange | None:
     return united(filter(None, ranges))
 
 
-@lru_cache(_KEPT_TYPES)
+@cached(60_000)
 def functions_of(single: SqlType) -> Mapping[str, Sequence[Function]]:
     """The functions and operators of a range type and of its multirange type, by name."""
     by_name: dict[str, list[Function]] = {}
@@ -136,6 +137,7 @@ def functions_of(single: SqlType) -> Mapping[str, Sequence[Function]]:
     return by_name
 
 
+@interned_each
 def _functions(single: SqlType, multi: SqlType, subtype: SqlType) -> Iterator[Function]:
     def both(
         symbol: str, name: str, types: tuple[SqlType, SqlType], result: SqlType, run: Implementation
@@ -168,7 +170,7 @@ def _functions(single: SqlType, multi: SqlType, subtype: SqlType) -> Iterator[Fu
     yield returning("unnest", (multi,), (("unnest", single),), attrgetter("parts"))
 
 
-@lru_cache(_KEPT_TYPES)
+@interned
 def aggregate_of(name: str, type_: SqlType, single: SqlType) -> Aggregate:
     """`range_agg` or `range_intersect_agg` of a range type `single`, or of its multirange type."""
 

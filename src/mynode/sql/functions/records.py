@@ -2,27 +2,26 @@
 
 from __future__ import annotations
 
-from functools import lru_cache
 from operator import itemgetter
 from typing import Final
 
+from mynode.base.interned import interned
 from mynode.sql.functions.function import Function
 from mynode.values.records import Record
 from mynode.values.styles import usual_styles
 from mynode.values.text import format_text
 from mynode.values.types import BOOLEAN, RECORD, SqlType
 
-_KEPT: Final = 1_024
 ROW: Final = "row"
 
 
-@lru_cache(_KEPT)
+@interned
 def entry_of(ordinal: int, type_: SqlType) -> Function:
     """The function that returns the entry of a row at this ordinal."""
     return Function(f"entry{ordinal + 1}", (RECORD,), type_, itemgetter(ordinal), nullable=True)
 
 
-@lru_cache(_KEPT)
+@interned
 def row_function(type_: SqlType) -> Function:
     """The function that makes a row value of this type."""
     names = tuple(name for name, _ in type_.fields)

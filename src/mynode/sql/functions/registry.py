@@ -28,9 +28,11 @@ import difflib
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import replace
-from functools import lru_cache, partial, reduce
+from functools import partial, reduce
 from typing import Final, NamedTuple
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned
 from mynode.base.sql_errors import AmbiguousFunctionError, MissingFunctionError, SqlError, UndefinedFunctionError
 from mynode.relation.names import SearchPath
 from mynode.sql.functions import (
@@ -194,7 +196,6 @@ _FUNCTIONS["trim"] = tuple(each for each in _FUNCTIONS["btrim"] if each.result i
 _RANGE_AGGREGATES: Final = frozenset(("range_agg", "range_intersect_agg"))
 _BOUND_SPECIALLY: Final = ("pg_typeof", "pg_collation_for")
 VECTOR_AGGREGATES: Final = ("avg", "sum")
-_CACHED_CHOICES: Final = 4_096
 
 AGGREGATES: Final = (*_AGGREGATES_OF_VALUES, *INTERVAL_AGGREGATES, *ARRAY_AGGREGATES, *JSON_AGGREGATES, *BIT_AGGREGATES)
 _MADE_ON_DEMAND: Final = frozenset(("any_value", "json_arrayagg", "json_objectagg"))
@@ -365,7 +366,7 @@ def _takes(aggregate: Aggregate, arguments: Sequence[SqlType]) -> bool:
     )
 
 
-@lru_cache(_CACHED_CHOICES)
+@cached(20)
 def _operators_for(
     symbol: str, types: tuple[SqlType, ...], untyped_parameter: bool, extensions: tuple[str, ...]
 ) -> list[Function]:
@@ -398,7 +399,7 @@ def _operators_among(
     return _choose_or_narrow(candidates, types, untyped_parameter)
 
 
-@lru_cache(_CACHED_CHOICES)
+@cached(20)
 def _functions_for(
     name: str, types: tuple[SqlType, ...], untyped_parameter: bool, extensions: tuple[str, ...]
 ) -> list[Function]:
@@ -432,6 +433,7 @@ def _with_added(
     return (*(each for each in known if each.parameters not in made), *added)
 
 
+@interned
 def _for_rows(function: Function, row: SqlType) -> Function:
     parameters, implementation = (row, *function.parameters[1:]), partial(function.implementation, row)
     return replace(function, parameters=parameters, result=row, implementation=implementation)

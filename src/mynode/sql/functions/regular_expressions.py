@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from dataclasses import replace
-from functools import lru_cache, partial
+from functools import partial
 from itertools import islice
 from operator import add
 from typing import Any, Final
 
+from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError, ProgramLimitExceededError
 from mynode.sql.functions.function import Failure, Function
@@ -20,7 +21,6 @@ from mynode.values.types import BOOLEAN, INTEGER, TEXT, Row, array_of
 lazy from mynode.values.regex.dissection import Span
 lazy from mynode.values.regex.matching import Pattern
 
-_KEPT: Final = 128
 _MOST_PATTERN_CHARS: Final = 10_000
 _MOST_FLAGS: Final = 64
 _FLAGS: Final[dict[str, dict[str, Any]]] = {**LETTERS, "g": {}, "e": LETTERS["b"]}
@@ -44,7 +44,7 @@ def _bounded(pattern: str) -> str:
     return pattern
 
 
-@lru_cache(_KEPT, typed=True)
+@cached(500, typed=True)
 def _compiled(pattern: str, letters: str) -> Pattern:
     changes: dict[str, Any] = {}
     for letter in letters:
@@ -82,7 +82,7 @@ def similar(text: str, pattern: str, escape: str) -> bool:
     return _compiled(_similar_to_escape(pattern, escape), "").test(text)
 
 
-@lru_cache(_KEPT, typed=True)
+@cached(4, typed=True)
 def _similar_to_escape(pattern: str, escape: str = "\\") -> str:
     first, *others = standard_parts(_bounded(pattern), escape)
     rest = "".join(map(add, ("){1,1}?(", "){1,1}(?:"), others))

@@ -5,10 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import replace
 from decimal import Decimal
-from functools import lru_cache
 from itertools import accumulate, repeat, takewhile
 from typing import Any, Final
 
+from mynode.base.interned import interned
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidParameterValueError
@@ -51,7 +51,7 @@ def _no_value(*_: Value) -> Value:
     unreachable("a function that returns rows has no single value")
 
 
-@lru_cache(1_024)
+@interned
 def as_rows(function: Function) -> Function:
     """The function for use in FROM.
 
@@ -68,7 +68,7 @@ def as_rows(function: Function) -> Function:
     return replace(function, strict=False, columns=((function.name, function.result),), rows=rows)
 
 
-@lru_cache(1_024)
+@interned
 def as_records(function: Function) -> Function:
     """The function for use in a select list, where each of its rows is one value."""
     names, rows = tuple(name for name, _ in function.columns), function.rows

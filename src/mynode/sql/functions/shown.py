@@ -15,10 +15,11 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import lru_cache
 from itertools import chain, repeat
 from typing import Any, Final
 
+from mynode.base.caches import cached
+from mynode.base.interned import interned
 from mynode.sql.functions.additions import added_functions
 from mynode.sql.functions.function import Aggregate, Function
 from mynode.sql.functions.json_values import JSON_AGGREGATES, JSON_VALUES
@@ -26,7 +27,6 @@ from mynode.values.padding import Convert, for_parts
 from mynode.values.text import in_texts
 from mynode.values.types import HSTORE, OID, XID8, SqlType, Value
 
-_KEPT: Final = 256
 _TO_TEXTS: Final = ("array_to_string", "concat", "concat_ws", "format", "hstore", "quote_literal", "quote_nullable")
 
 
@@ -49,7 +49,8 @@ def _converted(convert: Convert | None, value: Value) -> Any:
     return value if convert is None or value is None else convert(value)
 
 
-@lru_cache(_KEPT)
+@cached(200)
+@interned
 def for_function(function: Function, types: tuple[SqlType, ...], *, is_older: bool) -> Function:
     """The function for arguments of these whole types. By the older rules, only an OID was converted."""
     if function in JSON_VALUES:
@@ -66,7 +67,8 @@ def for_function(function: Function, types: tuple[SqlType, ...], *, is_older: bo
     return replace(function, implementation=run, inline=None)
 
 
-@lru_cache(_KEPT)
+@cached(200)
+@interned
 def for_aggregate(aggregate: Aggregate, types: tuple[SqlType, ...], *, is_older: bool) -> Aggregate:
     """Like `for_function`."""
     steps = [for_parts(each, _in_older_json if is_older else _in_json) for each in types]

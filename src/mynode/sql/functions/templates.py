@@ -12,9 +12,9 @@ import re
 from collections.abc import Callable, Iterable, Iterator
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import ProgramLimitExceededError
-from mynode.base.text_cache import text_cache
 
 _MOST_CHARS: Final = 4_096
 
@@ -67,7 +67,7 @@ def template_reader[T](
             elif found["quote"] or found["character"]:
                 yield Item(found["quote"] or found["character"])
 
-    @text_cache(entries=256, chars=8 * _MOST_CHARS)
+    @cached(100)
     def read(template: str) -> T:
         if len(template) > _MOST_CHARS:
             raise ProgramLimitExceededError(f"a template has at most {_MOST_CHARS} characters")

@@ -15,13 +15,13 @@ from contextlib import contextmanager
 from contextvars import Context
 from dataclasses import replace
 from datetime import timedelta, timezone
-from functools import lru_cache
 from random import Random
 from typing import Final
 from zoneinfo import ZoneInfo
 
 import msgspec
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, SqlError, UndefinedTableError
@@ -54,7 +54,6 @@ from mynode.values.time_zones import session_zone, use_session_zone, zone_named
 from mynode.values.types import BPCHAR, REAL, TIMESTAMPTZ, SqlType, is_user_defined
 
 _WORD: Final = re.compile(r"\w+")
-_KEPT_SANDBOXES: Final = 64
 _AS_ARGUMENTS: Final = "Pass the function everything that it needs as arguments."
 
 
@@ -193,7 +192,7 @@ def _anonymous[Owned: (Routine, UserType, Collation, Configuration, Dictionary, 
     return replace(original, owner=SUPERUSER_ID, comment=None)
 
 
-@lru_cache(_KEPT_SANDBOXES)
+@cached(8)
 def _decoded(copies: bytes) -> Copies:
     return msgspec.msgpack.decode(copies, type=Copies)
 
@@ -285,7 +284,7 @@ def sandbox_of(table: Table, index: Index) -> Sandbox:
     return _sandbox(index.routine_copies, tuple(each for each in singles if is_user_defined(each)))
 
 
-@lru_cache(_KEPT_SANDBOXES)
+@cached(50)
 def _sandbox(copies: bytes, column_types: tuple[SqlType, ...]) -> Sandbox:
     return Sandbox(_decoded(copies), column_types)
 

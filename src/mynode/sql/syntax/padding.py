@@ -18,8 +18,8 @@ from collections.abc import Collection, Iterator, Sequence
 from itertools import count, islice
 from typing import Final, NamedTuple
 
-from mynode.base.limits import OUTLINE_CHARS, SHORT_LIST_ITEMS, SIMILAR_CHARS
-from mynode.base.text_cache import text_cache
+from mynode.base.caches import cached
+from mynode.base.limits import SHORT_LIST_ITEMS, SIMILAR_CHARS
 
 
 def _bare_or_enclosed(pattern: str) -> str:
@@ -75,7 +75,7 @@ def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
     return padded.sources, padded.copies
 
 
-@text_cache(128, OUTLINE_CHARS)
+@cached(12)
 def _padded(outline: str) -> _Padded | None:
     """None if nothing is missing. Parameters are repeated only if the text uses each once and in order."""
     given = outline.count("$")

@@ -12,8 +12,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
-from mynode.base.limits import OUTLINE_CHARS
-from mynode.base.text_cache import text_cache
+from mynode.base.caches import cached
 
 WORDS: Final = {"null": (None, None), "true": (True, "boolean"), "false": (False, "boolean")}
 """Their values and types."""
@@ -50,7 +49,7 @@ def cut_slots(pieces: list[str]) -> list[int]:
     return slots
 
 
-@text_cache(128, OUTLINE_CHARS)
+@cached(4)
 def _places(outline: str) -> list[tuple[int, str | None, str]]:
     """For the text around the pieces: where slots can be, each with its cast and the text after that."""
     lowered = outline.lower().partition("returning")[0]

@@ -10,11 +10,12 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Sequence
-from functools import cache, lru_cache
+from functools import cache
 from importlib import import_module
 from importlib.resources import files
 from typing import Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.process.installation import loading
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.extensions import Dictionary
@@ -38,7 +39,6 @@ _OPTIONS: Final = {"simple": ("stopwords", "accept"), "snowball": ("language", "
 STOP_WORD: Final = ""
 _LONGEST_STEMMED: Final = 1_000
 """In bytes."""
-_KEPT_DICTIONARIES: Final = 256
 
 Lexize: TypeAlias = Callable[[str], str | None]
 """Returns a word's lexeme, `STOP_WORD`, or None if the dictionary does not know the word."""
@@ -67,7 +67,7 @@ def _stem(language: str, word: str) -> str:
     return (_stemmer(language)(word) or word) if len(word.encode()) <= _LONGEST_STEMMED else word
 
 
-@lru_cache(_KEPT_DICTIONARIES)
+@cached(2_000)
 def lexizer(dictionary: Dictionary) -> Lexize:
     """The function of a dictionary. Raises `InvalidParameterValueError` if its options are wrong."""
     options, template = dict(dictionary.options), dictionary.template

@@ -3,11 +3,11 @@
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator, Mapping, Set
-from functools import lru_cache
 from itertools import repeat
 from operator import itemgetter
 from typing import Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.extensions import Configuration
@@ -18,8 +18,6 @@ from mynode.values.documents import Json
 from mynode.values.extended import tsvector
 from mynode.values.extended.tsvector import MAX_BYTES, MAX_LEXEME_BYTES, MAX_POSITION
 
-_KEPT_CONFIGURATIONS: Final = 64
-_KEPT_LEXEMES: Final = 30_000
 _MOST_POSITIONS: Final = 255
 _MOST_LEXEMES: Final = MAX_BYTES // 4
 """A vector with more is certainly too long."""
@@ -28,14 +26,14 @@ _PARTS: Final = ("string", "numeric", "boolean", "key")
 Analyzed: TypeAlias = tuple[Kind, str, str | None]
 
 
-@lru_cache(_KEPT_CONFIGURATIONS)
+@cached(4_000)
 def _lexizers(configuration: Configuration) -> Mapping[int, Lexize]:
     """Kinds with the same dictionaries share a function, and so the lexemes that are kept."""
     shared = {dictionaries: first_lexeme(dictionaries) for _, dictionaries in configuration.mapping}
     return {kind: shared[dictionaries] for kind, dictionaries in configuration.mapping}
 
 
-@lru_cache(_KEPT_LEXEMES)
+@cached(4)
 def _kept(lexize: Lexize, token: str) -> str | None:
     return lexize(token)
 

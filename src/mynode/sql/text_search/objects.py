@@ -7,9 +7,10 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from functools import cache, lru_cache, partial
+from functools import cache, partial
 from typing import Any, Final
 
+from mynode.base.interned import interned
 from mynode.base.sql_errors import InvalidNameError, UndefinedObjectError
 from mynode.relation.extensions import NO_ADDITIONS, Additions, Configuration, Dictionary
 from mynode.relation.names import full_path
@@ -32,7 +33,6 @@ _SETTING: Final = "default_text_search_config"
 _OF_ASCII: Final = (Kind.ASCIIWORD, Kind.ASCIIHWORD, Kind.HWORD_ASCIIPART)
 _OF_LETTERS: Final = (Kind.WORD, Kind.HWORD, Kind.HWORD_PART)
 _NOT_INDEXED: Final = (Kind.BLANK, Kind.TAG, Kind.PROTOCOL, Kind.ENTITY)
-_KEPT_CALLS: Final = 1_024
 
 
 _SIMPLE: Final = Dictionary(3_765, BUILT_IN, "simple", "simple")
@@ -186,7 +186,7 @@ def with_objects(call: Call) -> Call:
     return Call(_with_objects(function, function.implementation, needed), call.arguments) if needed else call
 
 
-@lru_cache(_KEPT_CALLS)
+@interned
 def _with_objects(function: Function, implementation: partial[Any], needed: Additions) -> Function:
     given = partial(implementation.func, needed)
     return replace(function, implementation=given, rows=function.rows and given)

@@ -8,8 +8,8 @@ from dataclasses import replace
 from functools import partial
 from typing import Final
 
+from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.text_cache import text_cache
 from mynode.relation.extensions import Configuration
 from mynode.sql.text_search.documents import lexemes_of
 from mynode.values.extended import tsquery
@@ -21,7 +21,7 @@ _WEB_OPERAND: Final = re.compile(r'([-\s!&|()<]*+)(?:"([^"]*+)"?|(.[^\s!&|()<":]
 _WEB_OR: Final = re.compile(r"[\s!&|()<]*+or(?![-\w]).(?=\s*+\S)", re.IGNORECASE | re.DOTALL)
 _WEB_END: Final = re.compile(r"[\s!&|()<]*+\Z")
 
-parsed: Final = text_cache(entries=256, chars=256_000)(tsquery.parse)
+parsed: Final = cached(60)(tsquery.parse)
 """The tree of a value, which the caller must not change. A statement asks for it again for each row."""
 
 

@@ -15,10 +15,10 @@ from math import exp, inf, log, log2, sqrt
 from struct import Struct
 from typing import Any, Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due, sorted_with_pauses, with_pauses
 from mynode.base.sql_errors import ArraySubscriptError, InvalidParameterValueError, NullValueNotAllowedError
-from mynode.base.text_cache import text_cache
 from mynode.sql.text_search.matching import has_phrase, has_weight, holds
 from mynode.sql.text_search.queries import parsed
 from mynode.values.arrays import dimensions
@@ -77,7 +77,7 @@ class _Prepared(Frozen):
     has_phrase: bool
 
 
-@text_cache(entries=256, chars=256_000)
+@cached(30)
 def _prepared(text: str) -> _Prepared | None:
     if (query := parsed(text)) is None:
         return None

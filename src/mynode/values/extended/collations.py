@@ -16,11 +16,12 @@ No node asks its C library. A locale of libc has ICU's order of the letters of i
 from __future__ import annotations
 
 from collections.abc import Callable
-from functools import lru_cache, partial
+from functools import partial
 from string import punctuation
 from typing import Final
 from unicodedata import combining, normalize
 
+from mynode.base.caches import cached
 from mynode.base.interned import interned
 from mynode.base.pausing import with_pauses
 from mynode.values.citext import Collated
@@ -92,7 +93,7 @@ class Collator:
         return collator, (self.rules,)
 
 
-@lru_cache(64)
+@cached(2_000)
 @interned
 def collator(rules: str) -> Collator:
     """Raises `ValueError` for unknown rules, and `InvalidParameterValueError` for an invalid option of a locale."""

@@ -8,9 +8,9 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Final, NamedTuple
 
+from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import NameTooLongError, ProgramLimitExceededError, SqlSyntaxError, StatementTooComplexError
 from mynode.values.sorted_texts import SortedText, ltree_of
@@ -18,7 +18,6 @@ from mynode.values.sorted_texts import SortedText, ltree_of
 MOST_LABELS: Final = 65_535
 _LONGEST_LABEL: Final = 1_000
 _DEEPEST_SEARCH: Final = 100
-_KEPT: Final = 256
 _WORD: Final = r"[-\w]++[@*%]*+"
 _PATH: Final = re.compile(r"(?:[-\w]++(?:\.[-\w]++)*+)?")
 _ITEM: Final = re.compile(rf"(?:\*|(!?)({_WORD}(?:\|{_WORD})*+))(?:\{{(?!\}})([0-9]{{0,20}})(,([0-9]{{0,20}}))?\}})?")
@@ -110,7 +109,7 @@ def _item(text: str) -> _Item:
     return _Item(tuple(map(Word.parse, with_pauses(words.split("|")))) if words else (), bool(negation), counts)
 
 
-@lru_cache(_KEPT)
+@cached(60)
 def _items(pattern: str) -> tuple[_Item, ...]:
     if pattern.count(".") >= MOST_LABELS:
         raise ProgramLimitExceededError(f"number of lquery items exceeds the maximum allowed ({MOST_LABELS})")
@@ -175,7 +174,7 @@ def _operand(tokens: list[str], depth: int) -> _Search:
     return Word.parse(token)
 
 
-@lru_cache(_KEPT)
+@cached(60)
 def _search(text: str) -> _Search:
     tokens = _SEARCH_TOKEN.findall(text)[::-1]
     search = _operation(tokens, "|&", 0)

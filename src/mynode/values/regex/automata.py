@@ -17,6 +17,7 @@ from enum import Enum, auto
 from functools import reduce
 from typing import Final
 
+from mynode.base.caches import Charge
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MIB, PORTION
@@ -150,6 +151,7 @@ class Automata(dict[tuple[Part, Mode, bool], "Automaton"]):
     def __init__(self, alphabet: Alphabet) -> None:
         self.alphabet = alphabet
         self._bytes = 0
+        self._charge = Charge(0)
 
     def __missing__(self, key: tuple[Part, Mode, bool]) -> Automaton:
         found = self[key] = Automaton(self, *key)
@@ -158,10 +160,15 @@ class Automata(dict[tuple[Part, Mode, bool], "Automaton"]):
     def spend(self, size: int) -> None:
         """Account for memory. Searches that hold a forgotten state can go on with it."""
         self._bytes += size
+        self._charge = Charge(self._bytes)
         if self._bytes > _KEPT_BYTES:
-            self._bytes = 0
-            for automaton in list(self.values()):
-                automaton.forget()
+            self.forget()
+
+    def forget(self) -> None:
+        """Free the states."""
+        self._bytes, self._charge = 0, Charge(0)
+        for automaton in list(self.values()):
+            automaton.forget()
 
 
 class Automaton:

@@ -12,10 +12,10 @@ Both find the leftmost longest match, if the pattern has only the usual syntax a
 from __future__ import annotations
 
 import re
-from functools import lru_cache
 from typing import Final, NamedTuple
 from unicodedata import category, ucd_3_2_0
 
+from mynode.base.caches import cached
 from mynode.base.pausing import with_pauses
 from mynode.values.doubts import Doubt
 from mynode.values.regex.characters import CLASSES
@@ -52,7 +52,7 @@ class _Shape(NamedTuple):
     has_clear_groups: bool
 
 
-@lru_cache(128)
+@cached(20)
 def _shape(pattern: str, options: Options) -> _Shape | None:
     """None for unusual syntax and options."""
     pieces = list(_PIECE.finditer(pattern))

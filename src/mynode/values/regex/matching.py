@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from itertools import groupby, takewhile
 from string import ascii_lowercase, ascii_uppercase
 from typing import Final
+from weakref import finalize
 
 from mynode.base.limits import PORTION
 from mynode.base.pausing import pause_if_due
@@ -38,6 +39,7 @@ class Pattern:
         self._tree = tree = parser.tree()
         self.groups, self._lookarounds = parser.groups, parser.lookarounds
         self._automata = Automata(self._alphabet)
+        finalize(self, self._automata.forget)  # They have cycles, and their charge must not wait for a collection.
         self._any_case = options.any_case
         self._fold = str if not options.any_case else _ascii_lower if options.ascii_only else lower
         self._is_anchored = _is_anchored(tree)

@@ -17,6 +17,7 @@ from mynode.relation.catalog import Catalog, put_table
 from mynode.relation.index_check import check_indexes
 from mynode.upgrade.indexes import outdated_indexes, outdated_partitions
 from mynode.values import rules, time_zones
+from tests.support.caches import evict_results
 from tests.support.sql_database import SqlDatabase
 
 DAY = "(at AT TIME ZONE 'Europe/Oslo')::date"
@@ -28,11 +29,16 @@ NIGHT = "'2026-01-01 23:30+00'"
 def oslo_in_london():
     """In this block, the node has another version of the time zones. It needs a database object of its own."""
     real = time_zones._file
-    caches = time_zones._zone, time_zones.database_zone, time_zones.checksum_of_zones
+
+    def forget() -> None:
+        evict_results(lambda key: key == "Europe/Oslo")
+        time_zones.database_zone.cache_clear()
+        time_zones.checksum_of_zones.cache_clear()
+
     with patch.object(time_zones, "_file", lambda name: real(name.replace("Oslo", "London"))):
-        [each.cache_clear() for each in caches]
+        forget()
         yield
-    [each.cache_clear() for each in caches]
+    forget()
 
 
 @contextmanager

@@ -13,7 +13,7 @@ from mynode.relation.routines import Routine
 from mynode.sql import engine
 from mynode.sql.execution.single_flight import SingleFlight
 from mynode.sql.functions.sleeping import Sleep
-from tests.support.caches import evict
+from tests.support.caches import evict_results
 from tests.support.sql_database import SqlDatabase
 
 
@@ -88,7 +88,7 @@ def test_concurrent_calls_of_a_routine_plan_its_statement_once() -> None:
     database.execute("CREATE TABLE t AS SELECT 7 AS a")
     database.execute("CREATE FUNCTION f() RETURNS int LANGUAGE plpgsql AS 'BEGIN RETURN (SELECT max(a) FROM t); END'")
     database.engine.prepare(database.engine.parse("SELECT f()"), database.view)
-    evict(lambda key: isinstance(key, Routine))
+    evict_results(lambda key: isinstance(key, Routine))
     rows = []
 
     def call():

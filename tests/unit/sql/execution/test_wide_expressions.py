@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from mynode.sql.execution import python_source
-from tests.support.caches import evict
+from tests.support.caches import evict_results
 from tests.support.sql_database import SqlDatabase
 
 MANY = 100
@@ -72,7 +72,7 @@ def test_little_is_compiled_at_a_time(database: SqlDatabase, monkeypatch: pytest
         return compile(source, filename, mode)
 
     monkeypatch.setattr(python_source, "compile", compiled, raising=False)
-    evict(lambda key: isinstance(key, str) and key.startswith("def "))
+    evict_results(lambda key: isinstance(key, str) and key.startswith("def "))
     test_lists(database)
     assert sum(lengths) > 50 * AT_ONCE
     assert max(lengths) < 5 * AT_ONCE

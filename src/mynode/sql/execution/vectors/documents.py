@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import re
 from collections.abc import Sequence
-from functools import lru_cache
 from typing import Any, Final
 
 import numpy as np
 from msgspec import Raw, defstruct, json
 
+from mynode.base.caches import cached
 from mynode.sql.execution.vectors.columns import Objects, portions
 from mynode.sql.functions.json_reading import as_text
 from mynode.values import short_json
@@ -43,7 +43,7 @@ def parts(documents: Objects, steps: Sequence[Any], result: SqlType) -> Objects 
     return Objects(np.array(codes).take(documents.codes), texts)
 
 
-@lru_cache(256)
+@cached(1_000)
 def _decoder(keys: tuple[str, ...]) -> json.Decoder[list[Any]]:
     """It reads an array of objects with the first key, whose values are objects with the second key, and so on."""
     inner: Any = Raw
