@@ -40,6 +40,7 @@ from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.compiler import Compiler
 from mynode.sql.execution.context import Execute, ExecutionContext, without_rows
 from mynode.sql.execution.row_checks import completed
+from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.expressions import ColumnValue, columns_of
 from mynode.sql.plan.result import Completion
 from mynode.values.types import Value, has_object_ids
@@ -90,9 +91,30 @@ def alter_table(node: plan.AlterTable) -> Execute:
             create_index(transaction, _current(transaction, table.key), draft, online=online)
         if (after.not_null and rewrite is None) or after.rules.checks or after.foreign_keys:
             check_rows(context, table, after, are_enforced=are_enforced)
+        for altered in after.altered_sequences:
+            _alter_sequence(altered, context)
         return Completion("ALTER TABLE", -1)
 
     return without_rows(run)
+
+
+def alter_sequence(node: plan.AlterSequence) -> Execute:
+    """ALTER SEQUENCE, and ALTER TABLE for nothing but the sequence of an identity column."""
+
+    def run(context: ExecutionContext) -> Completion:
+        _alter_sequence(node, context)
+        return Completion(node.tag, -1)
+
+    return without_rows(run)
+
+
+def _alter_sequence(node: plan.AlterSequence, context: ExecutionContext) -> None:
+    transaction, sequence = context.transaction, node.sequence
+    if node.restart is not None:
+        sequence = restarted(transaction, sequence, node.restart)
+    elif node.continues:
+        sequence = continued(context, sequence)
+    change_sequence(transaction, sequence, node.users)
 
 
 def _log_rewrite(transaction: Transaction, before: Table, table: Table) -> None:

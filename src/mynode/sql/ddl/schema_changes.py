@@ -11,7 +11,6 @@ from mynode.mvcc.locks import BY_NAME, NOWAIT
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import (
     FIRST_OID,
-    change_sequence,
     change_view,
     current_table,
     drop_relation,
@@ -24,7 +23,6 @@ from mynode.relation.catalog import (
     put_sequence,
     put_table,
     put_view,
-    restarted,
     table_exists,
     with_owner,
 )
@@ -44,7 +42,6 @@ from mynode.sql.binding.privileges import current_role
 from mynode.sql.ddl import alter_table
 from mynode.sql.execution.changes import microseconds
 from mynode.sql.execution.context import Batches, Execute, Execution, ExecutionContext, without_rows
-from mynode.sql.functions.sequences import continued
 from mynode.sql.plan.result import Completion
 from mynode.values.types import composite_type, enum_type
 
@@ -84,7 +81,7 @@ def change_catalog(node: plan.CatalogChange) -> Execute:
         case plan.CreateSequence():
             return create_sequence(node)
         case plan.AlterSequence():
-            return alter_sequence(node)
+            return alter_table.alter_sequence(node)
         case plan.DropSequence():
             return drop_sequences(node)
         case plan.CreateSchema():
@@ -219,21 +216,6 @@ def create_sequence(node: plan.CreateSequence) -> Execute:
         if node.sequence is not None:
             create_sequence_in_catalog(context.transaction, node.sequence)
         return Completion("CREATE SEQUENCE", -1)
-
-    return without_rows(run)
-
-
-def alter_sequence(node: plan.AlterSequence) -> Execute:
-    """ALTER SEQUENCE, and ALTER TABLE for the sequence of an identity column."""
-
-    def run(context: ExecutionContext) -> Completion:
-        transaction, sequence, first = context.transaction, node.sequence, node.restart
-        if first is not None:
-            sequence = restarted(transaction, sequence, first)
-        elif node.continues:
-            sequence = continued(context, sequence)
-        change_sequence(transaction, sequence, node.users)
-        return Completion(node.tag, -1)
 
     return without_rows(run)
 

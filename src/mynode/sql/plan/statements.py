@@ -354,6 +354,7 @@ class Alteration(Frozen):
         added: the column of each ADD COLUMN before later actions changed it; None if it was skipped.
         dropped_constraints: their names, which new constraints may have again.
         restricted: what was dropped without CASCADE.
+        altered_sequences: new options of identity columns, which take effect last.
         dropped_views: only for EXPLAIN, the views that will be dropped as dependents.
     """
 
@@ -374,6 +375,7 @@ class Alteration(Frozen):
     added: tuple[Column | None, ...] = ()
     dropped_constraints: frozenset[str] = frozenset()
     restricted: frozenset[Use] = frozenset()
+    altered_sequences: tuple[AlterSequence, ...] = ()
     dropped_views: tuple[View, ...] = ()
 
     def checked_ordinals(self) -> set[int]:

@@ -77,6 +77,7 @@ from mynode.sql.schema.known_conditions import never_null
 from mynode.sql.schema.moving import move_table
 from mynode.sql.schema.operator_classes import with_checked_classes
 from mynode.sql.schema.sequences import (
+    changed_draft,
     changed_sequence,
     numbered,
     with_default,
@@ -137,7 +138,9 @@ def _pass_of(action: ast.TableAlteration) -> int:
     match action:
         case ast.DropColumn() | ast.DropConstraint() | ast.DropExpression():
             return 0
-        case ast.SetDefault(default=None) | ast.SetNotNull(not_null=False) | ast.SetIdentity(identity=None):
+        case (
+            ast.SetDefault(default=None) | ast.SetNotNull(not_null=False) | ast.SetIdentity(identity=None, options=None)
+        ):
             return 0
         case ast.AddConstraint(ast.ForeignKey()):
             return 4
@@ -176,6 +179,8 @@ class _Alteration:
         self._columns_before = ids.of_table(table, table.name)
         self._dropped_sequences: list[tuple[Sequence, bool]] = []
         """Each with whether its action has CASCADE."""
+        self._options: dict[int, ast.SequenceOptions] = {}
+        """The new options of identity columns, by their slots."""
         self._values: dict[int, Expression] = {}
         self._rewrites = False
         self._added: list[Column | None] = []
@@ -220,6 +225,7 @@ class _Alteration:
                 tuple(self._added),
                 frozenset(part for part in dropped if isinstance(part, str)),
                 frozenset(self._restricted(dropped)),
+                tuple(self._altered_sequences()),
             ),
         )
 
@@ -269,8 +275,17 @@ class _Alteration:
         dropped = {sequence.id for sequence, _ in self._dropped_sequences}
         for number, sequence in (before | after).items():
             if number not in dropped and number != NO_ID and before.get(number) != after.get(number):
-                known = self._tables.catalog.sequences.get(sequence.key, sequence)
-                yield replace(sequence, comment=known.comment, owner=known.owner, grants=known.grants)
+                yield self._record_of(sequence)
+
+    def _record_of(self, sequence: Sequence) -> Sequence:
+        """A column's copy of a sequence, with the parts that only the sequence's own record has."""
+        known = self._tables.catalog.sequences.get(sequence.key, sequence)
+        return replace(sequence, comment=known.comment, owner=known.owner, grants=known.grants)
+
+    def _altered_sequences(self) -> Iterator[plan.AlterSequence]:
+        for column in self._table.columns:
+            if column.sequence is not None and (options := self._options.get(column.slot)) is not None:
+                yield changed_sequence(self._record_of(column.sequence), options, self._tables, "ALTER TABLE")
 
     def _apply(self, action: ast.TableAlteration) -> None:
         if self._table.partitioning is not None and isinstance(action, (ast.DropColumn, ast.SetType)):
@@ -509,8 +524,14 @@ class _Alteration:
         elif self._table.partition is not None and partitions.is_inherited(column, self._table):
             raise InvalidTableDefinitionError("cannot change identity column of a partition")
         elif action.options is not None:
-            raise FeatureNotSupportedError("identity options cannot be changed together with other ALTER TABLE actions")
+            column = replace(column, identity=action.identity or column.identity)
+            if column.sequence is not None and column.sequence.id == NO_ID:
+                column = replace(column, sequence=changed_draft(column.sequence, action.options))
+            else:
+                self._options[column.slot] = action.options.after(self._options.get(column.slot))
+            self._change_column(ordinal, column)
         elif action.identity is None:
+            self._options.pop(column.slot, None)
             self._dropped_sequences += [] if column.sequence is None else [(column.sequence, False)]
             if column.sequence is not None and self._table.partitioning is not None:
                 self._release_in_partitions(column.name, {column.sequence.id})

@@ -170,14 +170,27 @@ def changed_sequence(
 ) -> plan.AlterSequence:
     """The plan that changes a sequence's options. Raises `InvalidParameterValueError`."""
     after = _owned(_with_options(sequence, options), options, tables)
-    numbers = dict(options.numbers)
-    restart = numbers.get("restart")
-    if restart is None and "restart" in numbers:
-        restart = after.start
-    if restart is not None:
-        _check_within("RESTART", restart, after.minimum, after.maximum, options)
+    restart = _restart(after, options)
     continues = restart is None and Numbering.of(after) != Numbering.of(sequence)
     return plan.AlterSequence(after, restart, continues, tuple(tables.catalog.users(sequence)), tag)
+
+
+def changed_draft(draft: relation.Sequence, options: ast.SequenceOptions) -> relation.Sequence:
+    """Like `changed_sequence`, for a sequence that the same statement creates."""
+    after = _with_options(draft, options)
+    if (restart := _restart(after, options)) is None:
+        _check_within("RESTART", restart := draft.first, after.minimum, after.maximum, options)
+    return replace(after, first=restart)
+
+
+def _restart(sequence: relation.Sequence, options: ast.SequenceOptions) -> int | None:
+    """The next number, if the options set it."""
+    numbers = dict(options.numbers)
+    if "restart" not in numbers:
+        return None
+    restart = sequence.start if (given := numbers["restart"]) is None else given
+    _check_within("RESTART", restart, sequence.minimum, sequence.maximum, options)
+    return restart
 
 
 def _refuse_identity_owner(sequence: relation.Sequence, catalog: Catalog) -> None:

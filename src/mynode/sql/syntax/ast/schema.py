@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from dataclasses import replace
 from enum import Enum
 from typing import TypeAlias
 
@@ -47,6 +48,13 @@ class SequenceOptions(Located):
     owner: tuple[TableName, Identifier] | tuple[None, None] | None = None
     name: TableName | None = None
     position: int = 0
+
+    def after(self, earlier: SequenceOptions | None) -> SequenceOptions:
+        """These options of an identity column, added to those that the statement has set before."""
+        if earlier is None:
+            return self
+        cycles = earlier.cycles if self.cycles is None else self.cycles
+        return replace(self, numbers=(*earlier.numbers, *self.numbers), cycles=cycles)
 
 
 class CreateSequence(Located):

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import re
-from dataclasses import replace
 from typing import Final
 
 from mynode.base.sql_errors import SqlSyntaxError
@@ -347,9 +346,7 @@ def _parse_identity_change(cursor: Cursor, column: ast.Identifier, position: int
             cursor.advance()
             identity = parse_identity_kind(cursor)
         else:
-            more, before = parse_sequence_options(cursor), options or ast.SequenceOptions()
-            cycles = before.cycles if more.cycles is None else more.cycles
-            options = replace(more, numbers=(*before.numbers, *more.numbers), cycles=cycles)
+            options = parse_sequence_options(cursor).after(options)
     return ast.SetIdentity(column, identity, False, False, position, options)
 
 
