@@ -73,7 +73,7 @@ from mynode.values.json_texts import kind_of
 from mynode.values.numeric import from_float, round_to_integer
 from mynode.values.padding import with_spaces
 from mynode.values.ranges import Multirange
-from mynode.values.reals import exact, to_real
+from mynode.values.reals import exact, nearest_real, to_real
 from mynode.values.records import Record
 from mynode.values.text import (
     format_text,
@@ -334,7 +334,7 @@ def _from_document(value: Jsonb, target: SqlType, convert: Converter) -> Value:
 
 
 def _numeric_to_real(value: Decimal) -> float:
-    return to_real(numeric_to_float(value))
+    return nearest_real(numeric_to_float(value), value)
 
 
 _CASTS: Final = (

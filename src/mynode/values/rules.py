@@ -11,7 +11,8 @@ function returns the same. So each records the versions of the rules that it use
 | `texts of types`      | a number                               | a release that changes how CHAR or REAL is      |
 |                       |                                        | written                                         |
 | `corrections`         | a number                               | a release that changes powers of NUMERIC,       |
-|                       |                                        | `width_bucket`, quarters or texts of INET       |
+|                       |                                        | `width_bucket`, quarters, texts of INET, the    |
+|                       |                                        | rounding to REAL, or the zone `MSK`             |
 | `collations`          | that of ICU                            | a release, which requires one version of icu4py |
 | `stemmers`            | that of the library                    | a release                                       |
 | `time zones: NAME`    | a checksum of the zone                 | a release, which requires one version of tzdata |

@@ -42,7 +42,7 @@ from mynode.values.padding import Convert, Padded, for_parts, spelled, speller, 
 from mynode.values.portions import portions, strip
 from mynode.values.range_forms import format_range, parse_range
 from mynode.values.ranges import Multirange, Range
-from mynode.values.reals import exact, to_real
+from mynode.values.reals import exact, nearest_real
 from mynode.values.records import Record, format_record, split_record
 from mynode.values.row_addresses import parse_address
 from mynode.values.styles import styles
@@ -121,7 +121,10 @@ _USUAL_FORMS: Final[dict[SqlType, tuple[str, Callable[[str], Any]]]] = {
     **dict.fromkeys(_MOST_INTEGERS, ("-?[0-9]{1,19}+", int)),
     NUMERIC: (_FIXED_POINT, Decimal),
     FLOAT: (_FLOATING_POINT, float),
-    REAL: (_FLOATING_POINT, lambda text: to_real(float(text)) if text[REAL_DIGITS:] or "e" in text else float(text)),
+    REAL: (
+        _FLOATING_POINT,
+        lambda text: nearest_real(float(text), text) if text[REAL_DIGITS:] or "e" in text else float(text),
+    ),
     BOOLEAN: ("(?:[tf01]|[tT]rue|[fF]alse|TRUE|FALSE)", {"t", "1", "true", "True", "TRUE"}.__contains__),
     UUID: ("[-0-9a-fA-F]{32,36}+", partial(msgspec.convert, type=uuid.UUID)),
     DATE: (_DAY, date.fromisoformat),
@@ -450,9 +453,9 @@ def _parse_float(text: str) -> float | None:
 
 
 def _parse_real(text: str) -> float | None:
-    value = _parse_float(text)
     try:
-        return None if value is None else to_real(value)
+        value = _parse_float(text)
+        return None if value is None else nearest_real(value, text)
     except NumericOutOfRangeError:
         raise NumericOutOfRangeError(f'"{shortened(text)}" is out of range for type {REAL}') from None
 

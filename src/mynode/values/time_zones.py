@@ -34,7 +34,7 @@ from mynode.base.caches import cached
 from mynode.base.process.installation import loading
 from mynode.base.sql_errors import InvalidParameterValueError, InvalidTimeZoneOffsetError
 from mynode.values.distant_times import DistantTimestamp, by_twin, twin_of
-from mynode.values.doubts import is_watched
+from mynode.values.doubts import doubt, is_watched
 from mynode.values.infinite_times import (
     Infinite,
 )
@@ -350,7 +350,10 @@ def _file(name: str) -> bytes:
 
 
 def offset_in(zone: tzinfo, local: datetime) -> timedelta:
-    """How far the zone is east of UTC at a local time. If this time occurs twice, or never, standard time applies."""
+    """How far the zone is east of UTC at a local time. If this time occurs twice, or never, standard time applies.
+
+    In the hour that `MSK` skipped, it has its new offset, as in PostgreSQL.
+    """
     if isinstance(zone, timezone):
         return zone.utcoffset(None)
     if isinstance(local, Infinite):
@@ -358,4 +361,11 @@ def offset_in(zone: tzinfo, local: datetime) -> timedelta:
     if type(local) is DistantTimestamp:
         local = local.twin
     other = local.replace(fold=1 - local.fold)
-    return min(zone.utcoffset(local) or _NO_OFFSET, zone.utcoffset(other) or _NO_OFFSET)
+    one, another = zone.utcoffset(local) or _NO_OFFSET, zone.utcoffset(other) or _NO_OFFSET
+    if one == another:
+        return one
+    before, after = (another, one) if local.fold else (one, another)
+    if before < after and str(zone) == "MSK":
+        doubt("time zones")
+        return after
+    return min(before, after)

@@ -43,6 +43,7 @@ from mynode.values.types import (
     FLOAT,
     INET,
     INTERVAL,
+    JSONB,
     NUMERIC,
     REAL,
     TEXTS,
@@ -180,6 +181,8 @@ def _subjects(index: Index, bound: BoundIndex) -> set[str]:
                 found.update(_of_call(node))
             elif isinstance(node, Call) and (index.searched_with.default or collation_of(node.arguments)):
                 found.add(rules.COLLATIONS)
+            if _reads_real(node):
+                found.add(rules.CORRECTIONS)
             if (collation := whole_type(node).collation) is not None and collation not in _FIXED:
                 found.add(rules.COLLATIONS)  # Older releases stored its sort keys.
     return found
@@ -222,6 +225,16 @@ def _of_call(call: Call) -> Iterator[str]:
         yield rules.TEXTS_OF_TYPES
 
 
+def _reads_real(node: Expression) -> bool:
+    """Whether it may round a decimal number to a REAL, or may have done so when it was bound."""
+    if not any(part.base is REAL for part in node.type.parts()):
+        return False
+    given = (part.base for each in node.arguments for part in each.type.parts()) if isinstance(node, Call) else ()
+    return isinstance(node, Constant) or any(
+        each is NUMERIC or each in TEXTS or each is BPCHAR or each is JSONB for each in given
+    )
+
+
 def _may_be_quarter(unit: Expression) -> bool:
     return not isinstance(unit, Constant) or unit_named(str(unit.value)) == "quarter"
 
@@ -229,6 +242,8 @@ def _may_be_quarter(unit: Expression) -> bool:
 def _of_zone(name: Expression) -> Iterator[str]:
     if name.type.base is INTERVAL:
         return
+    if not isinstance(name, Constant) or str(name.value).upper() == "MSK":
+        yield rules.CORRECTIONS
     if not isinstance(name, Constant):
         yield rules.TIME_ZONES
         return

@@ -105,7 +105,7 @@ def test_the_version_of_the_stemmers_is_that_of_the_library():
         ("((at AT TIME ZONE 'UTC'), (at AT TIME ZONE INTERVAL '1 hour'), (n * 2))", ""),
         ("((n ^ 2))", rules.CORRECTIONS),
         ("((at AT TIME ZONE 'europe/oslo'))", "time zones: Europe/Oslo"),
-        ("((at AT TIME ZONE a))", "time zones"),
+        ("((at AT TIME ZONE a))", "corrections,time zones"),
         ("(a) WHERE a SIMILAR TO 'x'", "Unicode,regular expressions"),
         ("(substring(a FROM 'x'))", "Unicode,regular expressions"),
         ("""(a) WHERE a::jsonb @? '$ ? (@ like_regex "x")'""", "Unicode,regular expressions"),
