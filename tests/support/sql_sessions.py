@@ -10,7 +10,7 @@ from __future__ import annotations
 from collections.abc import Callable, Generator, Sequence
 from contextvars import copy_context
 from dataclasses import dataclass, field
-from datetime import UTC, datetime
+from datetime import UTC, datetime, timedelta
 from random import Random
 from typing import Final, assert_never
 
@@ -59,6 +59,7 @@ class SessionDatabase:
     Attributes:
         loses_outcomes: a proposal's session is told that its outcome is unknown, and the command waits in `held`.
         proposals: how many were made.
+        now: the clock, which only `pg_sleep` advances.
     """
 
     def __init__(self, *, random: Random | None = None, machine: Machine | None = None) -> None:
@@ -69,6 +70,7 @@ class SessionDatabase:
         self.loses_outcomes = False
         self.held: list[Command] = []
         self.proposals = 0
+        self.now = NOW
         self._random = random
         self._views = [self.machine.view()]
         self._sessions = 0
@@ -125,7 +127,10 @@ class SessionDatabase:
                 return Returned(is_unsure=False)
             case CollectMarks():
                 return CollectedMarks(1, ())
-            case Limit() | Backoff() | Emit() | Sleep():
+            case Sleep(seconds=seconds):
+                self.now += timedelta(seconds=seconds)
+                return None
+            case Limit() | Backoff() | Emit():
                 return None
             case _:
                 assert_never(effect)
@@ -167,7 +172,12 @@ class LocalSession:
         self._database = database
         self._context = copy_context()  # that of the last statement: the session's time zone is in it
         self.session = Session(
-            session_id, engine=database.engine, now=lambda: NOW, random=random, registry=database.registry, user=user
+            session_id,
+            engine=database.engine,
+            now=lambda: database.now,
+            random=random,
+            registry=database.registry,
+            user=user,
         )
 
     def request(
