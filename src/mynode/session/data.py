@@ -82,12 +82,13 @@ from mynode.session.tickets import Seal
 from mynode.session.tracing import Trace
 from mynode.session.transaction_block import TransactionBlock, view_too_old
 from mynode.sql.binding.privileges import (
+    check_identity,
     check_may_set,
     check_own_rights,
-    current_role,
     may_become_superuser,
 )
 from mynode.sql.catalog.tables import CURSORS_TABLE
+from mynode.sql.engine import Description
 from mynode.sql.execution.work_memory import WITHOUT_FILES, Allowance, use_allowance
 from mynode.sql.functions.system import Segment
 from mynode.transactions.advisory import AdvisoryLocks, locks_lost
@@ -200,6 +201,7 @@ class SessionData:
         "backend",
         "block",
         "cursors",
+        "descriptions",
         "discarded",
         "last_numbers",
         "limit_ms",
@@ -207,7 +209,6 @@ class SessionData:
         "needs_defaults",
         "number",
         "own_names",
-        "result_types",
         "roaming",
         "segment",
         "settled",
@@ -238,7 +239,7 @@ class SessionData:
         """Whether the settings have come from the client, which may have put any value in them."""
         self.own_names = _NO_NAMES
         self.cursors = Cursors()
-        self.result_types: dict[str, tuple[str, tuple[ColumnInfo, ...]]] = {}
+        self.descriptions: dict[str, tuple[str, Description]] = {}
         """By name, each PREPARE that has run on this node, with its columns; see `prepared_statements`."""
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
@@ -362,8 +363,8 @@ class SessionData:
         """
         if (names := self.backend.client.names) is not None:
             return names.prepared(name)
-        whole, known = self.state.text_of(name), self.result_types.get(name)
-        return known if known is not None and known[0] == whole else (whole, ())
+        whole, known = self.state.text_of(name), self.descriptions.get(name)
+        return whole, known[1][1] if known is not None and known[0] == whole else ()
 
     def has_cursor(self, name: str) -> bool:
         """Whether the session has a cursor or a portal with this name."""
@@ -693,7 +694,7 @@ class SessionData:
         if name in FOR_SUPERUSERS:
             check_may_set(catalog or unreachable("a guarded setting comes with the catalog"), name)
         if catalog is not None and name in (ROLE, AUTHORIZATION):
-            current_role(catalog, settings.effective.identity(self._login))
+            check_identity(catalog, settings.effective.identity(self._login))
         self.use(settings)
         if "." in name and len(self.own_names) < MAX_SESSION_SETTINGS:
             self.own_names |= {name}
@@ -732,7 +733,7 @@ class SessionData:
         """See `SessionSettings.statement_rows`."""
         if table == CURSORS_TABLE:
             return cursor_rows(self.cursors, self.backend.client.names)
-        return prepared_rows(self.state.prepared, self.result_types, self.backend.client.names)
+        return prepared_rows(self.state.prepared, self.descriptions, self.backend.client.names)
 
     def restore(self, encoded: bytes) -> None:
         """Adopt the state that a client sends after it has reconnected or moved from another node.

@@ -21,6 +21,7 @@ from typing import Final, assert_never
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     DeadlockError,
+    FeatureNotSupportedError,
     NoActiveTransactionError,
     SerializationFailureError,
     SqlError,
@@ -139,6 +140,14 @@ class ExplicitTransactions:
                 block.check_usable()
                 block.release(name)
                 yield self._runner.done(request, WriteResult(Completion("RELEASE", -1)), request.floor)
+            case ast.PrepareTransaction():
+                if request.transaction is None:  # As in PostgreSQL. MyNode's own clients expect a failed transaction.
+                    self._data.end_block()
+                raise FeatureNotSupportedError(
+                    "PREPARE TRANSACTION is not supported yet",
+                    position=control.position,
+                    hint="Commit the transaction in one step.",
+                )
             case _:
                 assert_never(control)
 

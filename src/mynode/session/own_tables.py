@@ -7,6 +7,7 @@ from collections.abc import Iterable, Mapping, Sequence
 from mynode.session.api import ColumnInfo, ProtocolNames
 from mynode.session.cursors import Cursors
 from mynode.sql.catalog.types import format_type
+from mynode.sql.engine import Description
 from mynode.sql.execution import prepared_calls
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
@@ -27,18 +28,21 @@ def cursor_rows(cursors: Cursors, names: ProtocolNames | None) -> tuple[str, lis
 
 
 def prepared_rows(
-    of_sql: Mapping[str, str], results: Mapping[str, tuple[str, Sequence[ColumnInfo]]], names: ProtocolNames | None
+    of_sql: Mapping[str, str], known: Mapping[str, tuple[str, Description]], names: ProtocolNames | None
 ) -> tuple[str, list[Row]]:
-    """The columns and rows of `pg_prepared_statements`. For MyNode's own clients, only declared types are listed."""
+    """The columns and rows of `pg_prepared_statements`. A PREPARE from another node has only its declared types."""
     listed = names.listed() if names else ()
     rows: list[Row] = [
         (name, text, _types(oids), is_sql, _results(found)) for name, text, oids, is_sql, found in listed
     ]
     for name, text in of_sql.items():
         if isinstance(tree := parse(text), ast.Prepare):
-            types = prepared_calls.declared_types(tree).values()
+            whole, description = known.get(name, ("", ((), ())))
+            inferred, columns = description if whole == text else ((), ())
+            declared = tuple(prepared_calls.declared_types(tree).values())
+            types = (*declared, *inferred[len(declared) :])
             parameters = tuple(ObjectId((each.domain or each).oid, str(each)) for each in types)
-            rows.append((name, text, parameters, True, _results(results.get(name, ("", ()))[1])))
+            rows.append((name, text, parameters, True, _results(columns)))
     return "name statement parameter_types from_sql result_types", rows
 
 

@@ -17,7 +17,7 @@ def add(data: SessionData, prepare: ast.Prepare, whole: str, description: Descri
         names.prepare(prepare.name, whole, prepare.text, *description)
     else:
         data.prepare(data.state.with_prepared(prepare.name, whole))
-        data.result_types[prepare.name] = whole, description[1]
+        data.descriptions[prepare.name] = whole, description
 
 
 def remove(data: SessionData, name: str | None) -> None:
@@ -27,6 +27,6 @@ def remove(data: SessionData, name: str | None) -> None:
         return
     data.state = data.state.without_prepared(name)
     if name is None:
-        data.result_types.clear()
+        data.descriptions.clear()
     else:
-        data.result_types.pop(name, None)
+        data.descriptions.pop(name, None)

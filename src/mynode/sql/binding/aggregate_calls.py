@@ -7,9 +7,7 @@ from dataclasses import replace
 from typing import TYPE_CHECKING, Final
 
 from mynode.base.sql_errors import (
-    GroupingError,
     InvalidColumnReferenceError,
-    SqlSyntaxError,
     UndefinedFunctionError,
     WrongObjectTypeError,
 )
@@ -34,7 +32,7 @@ lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.sql_json import api as sql_json
 
 if TYPE_CHECKING:
-    from mynode.sql.binding.binder import Binder
+    pass
 
 GROUPING: Final = Function("grouping", (ANY,), INTEGER, lambda *_: 0, variadic=True)
 """Stands for `GROUPING(a, b)` until the grouping sets are known (see `planning.grouping`)."""
@@ -168,16 +166,3 @@ def check_clauses(node: ast.FunctionCall) -> None:
             f"{f'{node.name}(*)' if node.star else word} specified, but {node.name} is not an aggregate function",
             position=node.position,
         )
-
-
-def grouping_call(binder: Binder, node: ast.FunctionCall) -> Expression:
-    """`GROUPING(a, b)`. Raises `GroupingError` or `SqlSyntaxError` if it is not allowed here."""
-    if binder.in_aggregate:
-        raise GroupingError("aggregate function calls cannot be nested", position=node.position)
-    if binder.aggregates_in is not None:
-        raise GroupingError(f"grouping operations are not allowed in {binder.aggregates_in}", position=node.position)
-    if not node.arguments:
-        raise SqlSyntaxError("GROUPING takes at least one argument", position=node.position)
-    call = Call(GROUPING, tuple(binder.value(argument) for argument in node.arguments))
-    binder.groupings.setdefault(call, node.arguments[0].position)
-    return call

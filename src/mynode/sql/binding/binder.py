@@ -50,6 +50,7 @@ from mynode.sql.binding.names import (
     current_catalog,
     domain_named,
     domain_of,
+    is_access_item,
     resolve_type,
     type_of_value,
 )
@@ -137,14 +138,15 @@ from mynode.values.types import (
 )
 lazy from mynode.sql.binding import ordered_sets, window_calls
 lazy from mynode.sql.binding.aggregate_calls import (
+    GROUPING,
     aggregate_call,
     check_clauses,
     check_plain_call,
     finished,
-    grouping_call,
 )
 lazy from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 lazy from mynode.sql.collations import api as collations
+lazy from mynode.sql.information import access_items
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.sql_json import api as sql_json
 
@@ -191,7 +193,7 @@ class Binder:
     Attributes:
         aggregates_in: None if the clause can contain aggregates. Otherwise the clause's name, for the error.
         bare_columns: the columns that are used outside aggregates, with their positions.
-        outer_calls: the aggregates of this query that its sub-queries contain, with their columns.
+        outer_calls: the aggregates and GROUPINGs of this query that its sub-queries contain, with their columns.
         allows_windows: whether the clause can contain window functions.
         windows: binds them; None until one appears, or a named window.
         direct_arguments: the arguments before WITHIN GROUP that use columns, with the positions of their calls.
@@ -478,6 +480,20 @@ class Binder:
             notes.rows[id(user)] = bound
         return bound
 
+    def spread(self, values: ast.Values) -> ast.Values:
+        """The rows of VALUES, with a cell for each column of a `table.*`."""
+        if by_older_rules() or not any(isinstance(cell, ast.WholeRow) for row in values.rows for cell in row):
+            return values
+
+        def cells(node: ast.Expression | ast.Default) -> Sequence[ast.Expression | ast.Default]:
+            if not isinstance(node, ast.WholeRow) or not (fields := self.row_to_take_apart(node).type.fields):
+                return (node,)
+            return [ast.ColumnReference(node.table, name, node.position) for name, _ in fields]
+
+        rows = tuple(tuple(each for node in row for each in cells(node)) for row in values.rows)
+        note_meaning(values, spread := replace(values, rows=rows))
+        return spread
+
     def _use(self, columns: Sequence[PlanColumn], position: int) -> None:
         self._scope.note_read(columns)
         if not self.in_aggregate:
@@ -657,6 +673,8 @@ class Binder:
         coerced = coerce(operand, target, CastLevel.EXPLICIT, self._parameters, node.operand.position)
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
+        if is_access_item(node.type) and not by_older_rules():
+            return Call(access_items.AS_ACCESS_ITEM, (coerced,))
         domain = domain_named(node.type)
         checked = in_domain(with_attribute_rules(coerced), domain, self._ids, check_condition)
         whole = whole_of(target, domain)
@@ -724,7 +742,7 @@ class Binder:
                     raise SqlSyntaxError(message, position=node.position)
                 return action
             case "grouping":
-                return grouping_call(self, node)
+                return self._grouping(node)
             case "pg_typeof" if len(node.arguments) == 1:
                 return self._type_of(self.bind(node.arguments[0]))
             case "pg_collation_for" if len(node.arguments) == 1:
@@ -863,14 +881,33 @@ class Binder:
         As in standard SQL, an aggregate whose columns all come from an outer query is computed by that outer query.
         If one call in SQL needs several aggregates, `deciding` is the one that uses all its columns.
         """
-        used = outer_columns_of([deciding or call]) | self._results.resolved(columns_in(deciding or call))
+        owner = self._grouping_query(deciding or call, "aggregate functions", position)
+        call = self.distinguished(call)
+        if owner is self:
+            return call
+        moved = owner._taken_from_below(call, self._results, mark)
+        return OuterValue(owner._outer_column(moved, call.aggregate.name, nullable=call.aggregate.nullable))
+
+    def _grouping(self, node: ast.FunctionCall) -> Expression:
+        """`GROUPING(a, b)`. Like an aggregate, it belongs to the innermost query whose columns it uses."""
+        if not node.arguments:
+            raise SqlSyntaxError("GROUPING takes at least one argument", position=node.position)
+        mark = self._results.mark()
+        call = Call(GROUPING, tuple(map(self.value, node.arguments)))
+        owner = self._grouping_query(call, "grouping operations", node.position)
+        moved = call if owner is self else owner._taken_from_below(call, self._results, mark)
+        owner.groupings.setdefault(moved, node.arguments[0].position)
+        return call if owner is self else OuterValue(owner._outer_column(moved, node.name, nullable=False))
+
+    def _grouping_query(self, call: Expression, what: str, position: int) -> Binder:
+        """The binder of the query over whose groups the call is computed. Raises `GroupingError`."""
+        used = outer_columns_of([call]) | self._results.resolved(columns_in(call))
         owner = self._owner_of(used) or self
         if owner.in_aggregate or not used.isdisjoint(owner.outer_calls.values()):
             raise GroupingError("aggregate function calls cannot be nested", position=position)
         if owner.aggregates_in is not None:
-            raise GroupingError(f"aggregate functions are not allowed in {owner.aggregates_in}", position=position)
-        call = self.distinguished(call)
-        return call if owner is self else OuterValue(owner._called_from_below(call, self._results, mark))
+            raise GroupingError(f"{what} are not allowed in {owner.aggregates_in}", position=position)
+        return owner
 
     def distinguished[T: (AggregateCall, WindowCall)](self, call: T) -> T:
         """The call, made unequal to all others if it is volatile. Equal calls are computed only once."""
@@ -881,19 +918,20 @@ class Binder:
         own = self._scope.all_columns().union(self.outer_calls.values())
         return self if columns & own else self._outer and self._outer._owner_of(columns)
 
-    def _called_from_below(self, call: AggregateCall, below: SubqueryResults, mark: int) -> PlanColumn:
-        """The column for an aggregate that belongs to this query but is written in a sub-query."""
+    def _taken_from_below(self, call: Expression, below: SubqueryResults, mark: int) -> Expression:
+        """A call that belongs to this query but is written in a sub-query, in terms of this query's columns."""
         own_columns = self._scope.all_columns()
 
         def as_own(node: Expression) -> Expression | None:
             return ColumnValue(node.column) if isinstance(node, OuterValue) and node.column in own_columns else None
 
         below.hand_over(columns_in(call), mark, self._results, lambda operand: substitute(operand, as_own))
-        moved = with_children(call, [substitute(part, as_own) for part in children(call)])
-        if moved not in self.outer_calls:
-            column = self._ids.column(call.aggregate.name, call.type, nullable=call.aggregate.nullable)
-            self.outer_calls[moved] = column
-        return self.outer_calls[moved]
+        return with_children(call, [substitute(part, as_own) for part in children(call)])
+
+    def _outer_column(self, call: Expression, name: str, *, nullable: bool) -> PlanColumn:
+        if call not in self.outer_calls:
+            self.outer_calls[call] = self._ids.column(name, call.type, nullable=nullable)
+        return self.outer_calls[call]
 
     # --- sub-queries --------------------------------------------------------------------------------------------------
 

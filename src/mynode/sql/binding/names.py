@@ -500,6 +500,11 @@ def user_type_with_schema(name: ast.TypeName) -> tuple[Schema, UserType] | None:
     return (home.schema, home.found) if home and isinstance(home.found, UserType) else None
 
 
+def is_access_item(name: ast.TypeName) -> bool:
+    """Whether the name means `aclitem`, for which TEXT stands in."""
+    return name.name == "aclitem" and not name.is_array and _home_of(name) is None
+
+
 def relation_of_type(name: ast.TypeName) -> Table | View | None:
     """The table or view whose rows have the type that the name refers to, if any."""
     home = _home_of(name)

@@ -159,9 +159,12 @@ class Notes:
         """The table, view, sequence or system table that a name means; None for a query of WITH."""
         return self._meanings.get(self._key(name))
 
-    def spelling(self, node: object) -> ast.Expression | None:
-        """What a name stands for that is no column: a parameter, or a call as in `table.function`."""
-        return self._meanings.get(self._key(node)) if isinstance(node, ast.ColumnReference) else None
+    def spelling(self, node: object) -> ast.Expression | ast.Values | None:
+        """What a name stands for that is no column: a parameter, or a call as in `table.function`.
+
+        For `VALUES (table.*)`, the same with each column written out.
+        """
+        return self._meanings.get(self._key(node)) if isinstance(node, (ast.ColumnReference, ast.Values)) else None
 
     def outputs(self, item: ast.SelectItem) -> list[tuple[str, Expression]] | None:
         """The names and values of the columns that a `*` stands for; None for other items."""

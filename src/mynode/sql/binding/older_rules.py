@@ -12,6 +12,7 @@
 | `min`, `max` and `nullif` of a `cidr` | an `inet` | a `cidr` |
 | unnamed rows whose entries have different types | only numbers and times are widened | any cast is applied |
 | `X'41'`, `N'a'`, `char 'abc'` | bits, a `bpchar`, a `bpchar` | bytes, no type, a `CHAR(1)` |
+| `VALUES (t.*)` | has the columns of `t` | has one column, with the row |
 | `user` | the role | a column, if there is one |
 | `pg_typeof` | a `regtype` | a text |
 | `substring` and `@@` without types | take texts | take numbers; a document and a path |

@@ -16,7 +16,13 @@ from collections import abc
 from dataclasses import dataclass, field, replace
 from typing import Final, NamedTuple, TypeAlias
 
-from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidCatalogNameError, SqlError, UndefinedObjectError
+from mynode.base.sql_errors import (
+    InsufficientPrivilegeError,
+    InvalidCatalogNameError,
+    InvalidParameterValueError,
+    SqlError,
+    UndefinedObjectError,
+)
 from mynode.relation.acl import ANY_COLUMN, Acl, HasRights, Owned, allows
 from mynode.relation.catalog import Catalog
 from mynode.relation.names import INTERNAL, is_own_temporary
@@ -267,6 +273,17 @@ def _role_of(catalog: Catalog, who: Identity) -> Role:
     if name != user and not is_member(catalog, find_role(catalog, user), found, by_set_role=True):
         raise InsufficientPrivilegeError(f'permission denied to set role "{name}"')
     return found
+
+
+def check_identity(catalog: Catalog, who: Identity) -> None:
+    """Check the value of SET ROLE or SET SESSION AUTHORIZATION.
+
+    Raises `InvalidParameterValueError` or `InsufficientPrivilegeError`.
+    """
+    try:
+        current_role(catalog, who)
+    except UndefinedObjectError as error:
+        raise InvalidParameterValueError(error.message) from None
 
 
 def find_role(catalog: Catalog, name: str, position: int | None = None) -> Role:

@@ -261,10 +261,12 @@ class QueryPrinter(ExpressionPrinter):
         return text
 
     def _values(self, values: ast.Values) -> str:
-        rows = (
-            ",".join(self.value(cell, "").text for cell in row if not isinstance(cell, ast.Default))
-            for row in values.rows
-        )
+        def text_of(cell: ast.Expression) -> str:
+            text = self.value(cell, "").text
+            is_row = isinstance(cell, (ast.ColumnReference, ast.WholeRow)) and text.endswith(".*")
+            return f"{text}::{_row_type(self.notes.bound(cell))}" if is_row else text  # It would mean all columns.
+
+        rows = (",".join(text_of(cell) for cell in row if not isinstance(cell, ast.Default)) for row in values.rows)
         return " VALUES " + ", ".join(f"({row})" for row in rows)
 
     # --- SELECT -------------------------------------------------------------------------------------------------------
@@ -302,17 +304,16 @@ class QueryPrinter(ExpressionPrinter):
                     getattr(item, "expression", None), (ast.ColumnReference, ast.Field)
                 )
                 if is_column and not text.startswith("(") and text.endswith(".*"):  # Here it would mean all columns.
-                    yield f"{text}::{self._row_type(value, item)} AS {quote_identifier(name)}"
+                    row = value or (
+                        self.notes.bound(item.expression) if isinstance(item, ast.SelectExpression) else None
+                    )
+                    yield f"{text}::{_row_type(row)} AS {quote_identifier(name)}"
                 elif is_column and not text.startswith("(") and text.rpartition(".")[2] == quote_identifier(name):
                     yield text
                 else:
                     yield text if name == _UNNAMED and not is_visible else f"{text} AS {quote_identifier(name)}"
 
         return self._on_own_lines(texts())
-
-    def _row_type(self, value: Expression | None, item: ast.SelectItem) -> str:
-        row = value or (self.notes.bound(item.expression) if isinstance(item, ast.SelectExpression) else None)
-        return type_text(row.type) if row and row.type.origin else "record"
 
     def _columns_of(self, item: ast.SelectItem) -> list[tuple[str, Expression | None, ast.SelectItem]]:
         """The names of an item's columns, each with its value if it comes from a `*`, and with the item."""
@@ -513,6 +514,10 @@ class QueryPrinter(ExpressionPrinter):
                 text += " ON TRUE"
             text = text if self.pretty else f"({text})"
         return text
+
+
+def _row_type(row: Expression | None) -> str:
+    return type_text(row.type) if row and row.type.origin else "record"
 
 
 def _unused(name: str, taken: Container[str]) -> str:

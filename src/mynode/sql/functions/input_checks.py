@@ -29,8 +29,8 @@ def input_error(read: Callable[[], object]) -> SqlError | None:
 
 
 def _error(context: Any, text: str, type_name: str) -> SqlError | None:
-    whole = routines.type_in_text(type_name, context)
-    return input_error(lambda: routines.read_as(whole, text, context))
+    read = routines.reader_for(type_name, context)
+    return input_error(lambda: read(text))
 
 
 def _error_rows(context: Any, text: str, type_name: str) -> list[Row]:

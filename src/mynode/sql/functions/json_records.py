@@ -26,7 +26,7 @@ _Columns: TypeAlias = tuple[tuple[str, SqlType], ...]
 _Reader: TypeAlias = Callable[[str], Value]
 
 
-def _without_columns(_: Value) -> Value:
+def _without_columns(*_: Value) -> Value:
     raise FeatureNotSupportedError("function returning record called in context that cannot accept type record")
 
 
@@ -38,22 +38,36 @@ JSON_RECORDS: Final = tuple(
 """Functions that need a column definition list in FROM. `with_columns` specializes them for that list."""
 
 
+_FOR_NULL_RECORD: Final = tuple(
+    Function(f"{type_.name}_populate_record{suffix}", (RECORD, type_), RECORD, _without_columns, strict=False)
+    for type_ in (JSON, JSONB)
+    for suffix in ("", "set")
+)
+"""With `NULL::record` as their base, these need the list too."""
+
+
 @interned
 def with_columns(name: str, columns: tuple[tuple[str, SqlType], ...]) -> Function:
-    """One of `JSON_RECORDS` for these names and types of columns."""
-    type_ = next(function.parameters[0] for function in JSON_RECORDS if function.name == name)
+    """One of `JSON_RECORDS` or `_FOR_NULL_RECORD` for these names and types of columns."""
+    general = next(function for function in (*JSON_RECORDS, *_FOR_NULL_RECORD) if function.name == name)
 
-    def rows(document: Json) -> Iterator[Value]:
+    def rows(*arguments: Any) -> Iterator[Value]:
+        *base, document = arguments
+        if any(each is not None for each in base):
+            raise FeatureNotSupportedError(f"the first argument of {name} must be NULL, or have a known row type")
+        if document is None and not name.endswith("set"):
+            return iter([(None,) * len(columns) if len(columns) > 1 else None])
         return (row.values if len(columns) > 1 else row[0] for row in _records(name, columns, None, document))
 
-    return returning(name, (type_,), tuple((column, declared.base) for column, declared in columns), rows)
+    function = returning(name, general.parameters, tuple((column, whole.base) for column, whole in columns), rows)
+    return replace(function, strict=general.strict)
 
 
 @cached(4_000)
 @interned_each
 def populating(row: SqlType) -> Sequence[Function]:
     """`json_populate_record(base, document)` and its relatives for a row type. `base` supplies the missing values."""
-    found: list[Function] = []
+    found: list[Function] = list(_FOR_NULL_RECORD) if row is RECORD else []
     for type_ in (JSON, JSONB) if row.fields else ():
         single, many = f"{type_}_populate_record", f"{type_}_populate_recordset"
         found.append(

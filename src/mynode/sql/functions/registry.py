@@ -91,6 +91,7 @@ from mynode.sql.functions.sleeping import SLEEPING
 from mynode.sql.functions.strings import STRINGS
 from mynode.sql.functions.system import SYSTEM
 from mynode.sql.functions.times import TIMES
+from mynode.sql.functions.transitions import TRANSITIONS
 from mynode.sql.functions.windows import WINDOW_FUNCTIONS
 from mynode.sql.syntax import other_databases
 from mynode.sql.syntax.keywords import quoted
@@ -139,6 +140,7 @@ def _by_name(functions: Iterable[Function]) -> dict[str, tuple[Function, ...]]:
 
 
 _BUILT_IN_FUNCTIONS: Final = (
+    *TRANSITIONS,
     *operators_by_name((*ARITHMETIC, *NUMERICS, *COMPARISONS, *STRINGS, *JSON_CHANGES)),
     *ARITHMETIC,
     *NUMERICS,
@@ -444,6 +446,8 @@ def _candidates(known: Sequence[Function], name: str, types: Sequence[SqlType]) 
     named = (RANGE_NAMES[name],) if name in RANGE_NAMES else types
     if (of_ranges := next(filter(None, map(range_within, named)), None)) is not None:
         known = (*known, *ranges.functions_of(of_ranges).get(name, ()))
+    if types and types[0] is RECORD:
+        known = (*known, *(each for each in populating(RECORD) if each.name == name))
     own = (type_ for type_ in types if has_rows(type_) or has_labels(type_) or is_extended_type(type_))
     single = next((type_.element or type_ for type_ in own), None)
     if single is None:

@@ -159,10 +159,10 @@ def _last_used(context: _Context, of: int | str) -> Value:
     return last_value if is_called else None
 
 
-def _dumped_state(context: _Context, oid: int) -> Iterator[Row]:
+def _dumped_state(context: _Context, of: int | str) -> Iterator[Row]:
     """pg_dump asks about all sequences at once, so one that it cannot read is NULL instead of an error."""
     try:
-        state = context.numbers.state(_found(context, oid, "SELECT"), _current(context))
+        state = context.numbers.state(_found(context, of, "SELECT"), _current(context))
     except InsufficientPrivilegeError, WrongObjectTypeError:
         yield None, None
     else:
@@ -205,12 +205,15 @@ SEQUENCES: Final = (
         takes_context=True,
         nullable=True,
     ),
-    returning(
-        "pg_get_sequence_data",
-        (OID,),
-        (("last_value", BIGINT), ("is_called", BOOLEAN)),
-        _dumped_state,
-        takes_context=True,
+    *(
+        returning(
+            "pg_get_sequence_data",
+            (of,),
+            (("last_value", BIGINT), ("is_called", BOOLEAN)),
+            _dumped_state,
+            takes_context=True,
+        )
+        for of in (OID, TEXT)
     ),
 )
 _NAMES: Final = frozenset(function.name for function in _CHANGING) | {"pg_notify"}

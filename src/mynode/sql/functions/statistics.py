@@ -15,8 +15,8 @@ from typing import Any, Final, TypeAlias
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.sql.functions.function import Aggregate, Failure
-from mynode.sql.functions.numeric import add, divide, multiply, root_to_scale, subtract
-from mynode.values.numeric import scale_of
+from mynode.sql.functions.numeric import add, divide, multiply, root_to_scale
+from mynode.values.numeric import EXACT, scale_of
 from mynode.values.reals import exact as exact_number
 from mynode.values.types import FLOAT, INTEGERS, NUMERIC, REAL
 
@@ -24,7 +24,7 @@ _Integers: TypeAlias = tuple[int, int, int]
 """The count, the sum and the sum of squares."""
 _Numerics: TypeAlias = tuple[int, Decimal, Decimal]
 _NO_NUMERICS: Final = (0, Decimal(0), Decimal(0))
-_Floats: TypeAlias = tuple[int, float, float]
+Floats: TypeAlias = tuple[int, float, float]
 """The count, the sum and the sum of squares of differences from the mean."""
 
 
@@ -36,11 +36,12 @@ def _add_integers(state: _Integers, values: Sequence[int]) -> _Integers:
 def _add_numerics(state: _Numerics, values: Sequence[Decimal]) -> _Numerics:
     count, total, squares = state
     for value in with_pauses(values):
-        total, squares = add(total, value), add(squares, multiply(value, value))
+        total, squares = EXACT.add(total, value), EXACT.add(squares, EXACT.multiply(value, value))
     return count + len(values), total, squares
 
 
-def _add_floats(state: _Floats, values: Sequence[float]) -> _Floats:
+def add_floats(state: Floats, values: Sequence[float]) -> Floats:
+    """The state after these values. Raises `NumericOutOfRangeError`."""
     count, total, differences = state
     for value in values:
         count += 1
@@ -57,8 +58,8 @@ def _add_floats(state: _Floats, values: Sequence[float]) -> _Floats:
     return count, total, differences
 
 
-def _add_reals(state: _Floats, values: Sequence[float]) -> _Floats:
-    return _add_floats(state, list(map(exact_number, values)))
+def _add_reals(state: Floats, values: Sequence[float]) -> Floats:
+    return add_floats(state, list(map(exact_number, values)))
 
 
 def merged_sums(left: tuple[Any, ...], right: tuple[Any, ...]) -> tuple[Any, ...]:
@@ -72,14 +73,15 @@ def _exact(state: _Integers | _Numerics, *, of_sample: bool, root: bool) -> Deci
     if count == 0 or (of_sample and count == 1):
         return None
     number, total, squares = (Decimal(part) for part in state)
-    above = subtract(multiply(number, squares), multiply(total, total))
+    above = EXACT.subtract(EXACT.multiply(number, squares), EXACT.multiply(total, total))
     if not above.is_nan() and above <= 0:
         return Decimal(0)
     variance = divide(above, multiply(number, number - 1 if of_sample else number))
     return root_to_scale(variance, scale_of(variance)) if root else variance
 
 
-def _inexact(state: _Floats, *, of_sample: bool, root: bool) -> float | None:
+def inexact(state: Floats, *, of_sample: bool, root: bool) -> float | None:
+    """The variance, or with `root` the standard deviation."""
     count, _, differences = state
     if count == 0 or (of_sample and count == 1):
         return None
@@ -87,7 +89,7 @@ def _inexact(state: _Floats, *, of_sample: bool, root: bool) -> float | None:
     return math.sqrt(variance) if root else variance
 
 
-_KINDS: Final = {
+KINDS: Final = {
     "variance": (True, False),
     "var_samp": (True, False),
     "var_pop": (False, False),
@@ -99,18 +101,18 @@ _KINDS: Final = {
 
 
 def _aggregates(name: str, of_sample: bool, root: bool) -> tuple[Aggregate, ...]:
-    exact, inexact = (partial(finish, of_sample=of_sample, root=root) for finish in (_exact, _inexact))
+    exact, rounded = (partial(finish, of_sample=of_sample, root=root) for finish in (_exact, inexact))
     return (
         *(
             Aggregate(name, type_, NUMERIC, (0, 0, 0), _add_integers, exact, nullable=True, merge=merged_sums)
             for type_ in INTEGERS
         ),
         Aggregate(name, NUMERIC, NUMERIC, _NO_NUMERICS, _add_numerics, exact, nullable=True, merge=merged_sums),
-        Aggregate(name, REAL, FLOAT, (0, 0.0, 0.0), _add_reals, inexact, nullable=True),
-        Aggregate(name, FLOAT, FLOAT, (0, 0.0, 0.0), _add_floats, inexact, nullable=True, failure=Failure.ANY),
+        Aggregate(name, REAL, FLOAT, (0, 0.0, 0.0), _add_reals, rounded, nullable=True),
+        Aggregate(name, FLOAT, FLOAT, (0, 0.0, 0.0), add_floats, rounded, nullable=True, failure=Failure.ANY),
     )
 
 
 STATISTICS: Final = tuple(
-    aggregate for name, (of_sample, root) in _KINDS.items() for aggregate in _aggregates(name, of_sample, root)
+    aggregate for name, (of_sample, root) in KINDS.items() for aggregate in _aggregates(name, of_sample, root)
 )

@@ -15,6 +15,7 @@ from types import NoneType
 from typing import Final, Protocol
 
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import LONG_BYTES
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
@@ -53,12 +54,14 @@ from mynode.sql.planning.targets import Target, assigned_names
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse_each_value
 from mynode.values.casts import CastLevel
-from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT, Value
+from mynode.values.types import INTERVAL, OID, REFCURSOR, TEXT, SqlType, Value
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.writable_views import api as writable_views
 
 _MAY_READ: Final = (ast.ColumnReference, ast.WholeRow, ast.Star, ast.OnConflict)
+
+type _Bind = Callable[[ast.Expression], Expression]
 
 
 class _ChangedRows(Frozen):
@@ -291,20 +294,28 @@ class ChangePlanner:
         return constant_rows(source, targets, self._queries.binder(Scope(), "VALUES"), self._ids, self._parameters)
 
     def _rows_in_parts(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
-        """The rows of `INSERT INTO t (a[1], b.field) VALUES ...`. Each is like an UPDATE of a row of NULLs."""
+        """The rows of `INSERT INTO t (a[1], b.field) ...`. Each is like an UPDATE of a row of NULLs."""
         source, names = statement.source, statement.columns or ()
-        if not isinstance(source, ast.Values):
-            raise FeatureNotSupportedError(
-                "parts of columns can be inserted only with VALUES", position=source.position
-            )
-        binder, rows = self._queries.binder(Scope(), "VALUES"), []
+        binder = self._queries.binder(Scope(), "VALUES")
         nulls = [Constant(None, column.type) for column in columns]
-        for values in source.rows:
+
+        def row_of(values: Sequence[ast.Expression | ast.Default], bind: _Bind | None = None) -> tuple[Expression, ...]:
             _check_width(len(values), range(len(names)), statement)
-            given = self._assignments(table, list(map(ast.Assignment, names, values, statement.paths)), binder, nulls)
-            row = (given.get(ordinal) or default_of(column, self._ids) for ordinal, column in enumerate(table.columns))
-            rows.append((tuple(row), binder.take_pending()))
-        return value_rows(rows, columns, self._ids)
+            assignments = list(map(ast.Assignment, names, values, statement.paths))
+            return self._full_row(table, self._assignments(table, assignments, binder, nulls, bind))
+
+        if isinstance(source, ast.Values):
+            return value_rows([(row_of(each), binder.take_pending()) for each in source.rows], columns, self._ids)
+        if not isinstance(source, ast.Query):
+            unreachable("a list of columns comes with VALUES or a query")
+        rows = self._queries.open_query(source)
+        note_meaning(source, len(rows.columns))
+        found = column_values(rows, self._parameters)
+        values: dict[ast.Expression, Expression] = {
+            ast.IntegerLiteral(ordinal, source.position): value for ordinal, value in enumerate(found)
+        }
+        row = row_of(list(values), values.__getitem__)
+        return plan.Project(with_subqueries(rows, binder.take_pending()), row, columns)
 
     def _single_row(self, table: Table, statement: ast.Insert, binder: Binder) -> tuple[Expression, ...]:
         """The new row of an INSERT with DEFAULT VALUES, or with one row of VALUES."""
@@ -413,8 +424,13 @@ class ChangePlanner:
         assignments: Sequence[ast.Assignment | ast.RowAssignment],
         binder: Binder,
         old_row: Sequence[Expression],
+        bind: _Bind | None = None,
     ) -> dict[int, Expression]:
-        """The new values, by column ordinal."""
+        """The new values, by column ordinal. `bind` supplies the assigned values, if these are bound already."""
+
+        def assigned(node: ast.Expression, column_name: str, target: SqlType) -> Expression:
+            return binder.assigned_value((bind or binder.bind)(node), target, column_name, node.position)
+
         values: dict[int, Expression] = {}
         in_parts: set[int] = set()
         """The columns that are assigned piece by piece, through subscripts."""
@@ -424,7 +440,7 @@ class ChangePlanner:
                     target = _assignable(table, name, values.keys() - in_parts, to_default=False)
                     in_parts.add(target)
                     before = values.get(target) or old_row[target]
-                    values[target] = self._changed_part(table.columns[target], assignment, before, binder)
+                    values[target] = self._changed_part(table.columns[target], assignment, before, binder, assigned)
                 case ast.Assignment(name, value):
                     to_default = isinstance(value, ast.Default)
                     target = _assignable(table, name, values, to_default=to_default, overrides=assignment.overrides)
@@ -432,7 +448,7 @@ class ChangePlanner:
                     values[target] = (
                         default_of(column, self._ids)
                         if isinstance(value, ast.Default)
-                        else binder.assigned(value, column.type, column.name)
+                        else assigned(value, column.name, column.type)
                     )
                     if column.identity is Identity.ALWAYS and not to_default:
                         values[target] = _only_for_replicas(column, values[target])
@@ -449,14 +465,19 @@ class ChangePlanner:
         return values
 
     def _changed_part(
-        self, column: Column, assignment: ast.Assignment, before: Expression, binder: Binder
+        self,
+        column: Column,
+        assignment: ast.Assignment,
+        before: Expression,
+        binder: Binder,
+        assigned: Callable[[ast.Expression, str, SqlType], Expression],
     ) -> Expression:
         """The new value of a column for `column[i].field = value`. `before` is its value after earlier assignments."""
         name, value = assignment.column, assignment.value
         if isinstance(value, ast.Default):
             raise FeatureNotSupportedError("cannot set a part of a value to DEFAULT", position=name.position)
         parts = partial_assignments.PartBinder(binder, TypedCalls(self._parameters), name)
-        new = partial(binder.assigned, value, column_name=name.name)
+        new = partial(assigned, value, name.name)
         return with_attribute_rules(parts.changed(before, column.type, assignment.subscripts, new))
 
     def _delete(self, statement: ast.Delete, target: Target) -> plan.Delete:

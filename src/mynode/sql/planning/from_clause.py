@@ -20,6 +20,7 @@ from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import MAX_JOINED_TABLES
 from mynode.base.sql_errors import (
     AmbiguousColumnError,
+    DatatypeMismatchError,
     DuplicateAliasError,
     DuplicateColumnError,
     FeatureNotSupportedError,
@@ -70,7 +71,7 @@ from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning import retired_columns
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, record_of, with_whole_parts
+from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, is_composite, record_of, with_whole_parts
 lazy from mynode.sql.planning import samples
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
@@ -464,6 +465,8 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable | ast.RowD
     needs = [call.type is RECORD and bool(call.function.routine or not call.function.columns) for call in calls]
     if not any(needs) and not reference.types:
         return calls
+    if len(calls) == 1 and _returns_unnamed_rows(calls[0]):
+        return [_with_names(calls[0], reference)]
     if not reference.types or needs != [True]:
         rule = "only allowed" if reference.types else "required"
         raise SqlSyntaxError(
@@ -477,6 +480,23 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable | ast.RowD
     row, wholes = record_of(tuple((name, whole.base) for name, whole in columns)), tuple(each for _, each in columns)
     whole = with_whole_parts(row, wholes) if len(wholes) > 1 else wholes[0]
     return [Call(with_columns(calls[0].function.label, columns), calls[0].arguments, whole)]
+
+
+def _returns_unnamed_rows(call: Call) -> bool:
+    """Whether a built-in function passes on values of `ROW(...)`, as `unnest` can."""
+    return bool(call.type.fields) and not is_composite(call.type) and not call.type.origin and not call.function.routine
+
+
+def _with_names(call: Call, reference: ast.FunctionTable | ast.RowDefinition) -> Call:
+    """The call of a function that `_returns_unnamed_rows`, whose entries get the names of the list."""
+    types = [type_ for _, type_ in call.type.fields]
+    if types != [resolve_type(each).base for each in reference.types]:
+        raise DatatypeMismatchError(
+            "function return row and query-specified return row do not match", position=reference.position
+        )
+    row = record_of(tuple(zip((column.name for column in reference.columns), types, strict=True)))
+    columns = tuple((name, row) for name, _ in call.function.columns)
+    return Call(replace(call.function, result=row, columns=columns), call.arguments)
 
 
 def _all_outer(expression: Expression) -> Expression:

@@ -175,7 +175,7 @@ class Grouping:
 
     __slots__ = (
         "_bare_columns", "_below", "_calls", "_groupings", "_ids", "_keys",
-        "_known", "_repeated", "_set", "_sets", "_values", "columns",
+        "_known", "_outer", "_repeated", "_set", "_sets", "_values", "columns",
     )  # fmt: skip
 
     def __init__(
@@ -205,7 +205,9 @@ class Grouping:
             for call in calls
         ]
         self.columns = (*key_columns, *results)
-        self._known = frozenset(self.columns)
+        self._outer = {column: call for call, column in binder.outer_calls.items() if isinstance(call, Call)}
+        """The calls of GROUPING that are written in sub-queries."""
+        self._known = frozenset((*self.columns, *self._outer))
         self._values = {
             value: ColumnValue(column)
             for value, column in zip((*keys, *calls), (*key_columns[: len(keys)], *results), strict=True)
@@ -225,8 +227,15 @@ class Grouping:
                     hint="Write one query for each grouping set, and combine them with UNION ALL.",
                 )
 
-    def node(self, rows: plan.QueryNode) -> plan.Aggregation:
-        """The aggregation of these rows."""
+    def node(self, rows: plan.QueryNode) -> plan.QueryNode:
+        """The groups of these rows."""
+        groups = self._aggregation(rows)
+        if not self._outer:
+            return groups
+        values = (*map(ColumnValue, self.columns), *map(self._bits, self._outer.values()))
+        return plan.Project(groups, values, (*self.columns, *self._outer))
+
+    def _aggregation(self, rows: plan.QueryNode) -> plan.Aggregation:
         keys, calls = self._keys, self._calls
         if any(map(is_volatile, (*keys, *calls) if self._sets else (call for call in calls if call.order))):
             inputs = _VolatileInputs(self._ids)

@@ -392,6 +392,7 @@ class QueryPlanner:
 
     def _values(self, values: ast.Values) -> plan.QueryNode:
         binder = self.binder(Scope(), "VALUES")
+        values = binder.spread(values)
         if len({len(row) for row in values.rows}) > 1:
             raise SqlSyntaxError("VALUES lists must all be the same length", position=values.position)
         for node in (node for row in values.rows for node in row):

@@ -14,6 +14,7 @@ from mynode.sql.routines.changes import change as change
 from mynode.sql.routines.changes import writers as writers
 from mynode.sql.routines.data_types import checking_elements as checking_elements
 from mynode.sql.routines.data_types import read_as as read_as
+from mynode.sql.routines.data_types import reader_for as reader_for
 from mynode.sql.routines.data_types import restricting as restricting
 from mynode.sql.routines.data_types import type_in_text as type_in_text
 from mynode.sql.routines.definitions import named_in_grant as named_in_grant

@@ -35,6 +35,7 @@ from mynode.sql.binding.names import (
     built_in_prefix,
     domain_named,
     domain_of,
+    is_access_item,
     note_searched,
     relation_of_type,
     resolve_type,
@@ -85,6 +86,7 @@ from mynode.values.types import (
     type_of_python,
     with_whole_parts,
 )
+lazy from mynode.sql.information import access_items
 
 TRIGGER: Final = 2279
 ANY_ELEMENT: Final = 2283
@@ -246,12 +248,25 @@ def type_in_text(text: str, context: ExecutionContext) -> SqlType:
     key = (type_in_text, text, search_path())
     found: SqlType | None = plans_of(catalog).get(key)
     if found is None:
-        cursor = Cursor(text, parse_query, parse_expression)
-        name = parse_type(cursor)
-        cursor.expect(END)
-        use_types(catalog)
+        name = _type_name(text, catalog)
         plans_of(catalog).put(key, len(text), found := whole_of(resolve_type(name), domain_named(name)))
     return found
+
+
+def reader_for(type_name: str, context: ExecutionContext) -> Callable[[str], Value]:
+    """`read_as` for the type with this name. Raises `SqlError`."""
+    whole = type_in_text(type_name, context)
+    if whole is TEXT and is_access_item(_type_name(type_name, context.catalog())):
+        return partial(access_items.access_item, context)
+    return partial(read_as, whole, context=context)
+
+
+def _type_name(text: str, catalog: Catalog) -> ast.TypeName:
+    cursor = Cursor(text, parse_query, parse_expression)
+    name = parse_type(cursor)
+    cursor.expect(END)
+    use_types(catalog)
+    return name
 
 
 def _of_whole(whole: SqlType) -> DataType:

@@ -645,8 +645,8 @@ def with_columns(call: Call, columns: Sequence[tuple[str, SqlType]], domains: Se
 
         restrict = restriction_of(wanted.fields, current_catalog())
 
-        def checked(context: ExecutionContext, document: Value) -> Iterator[Value]:
-            for row in rows(document):
+        def checked(context: ExecutionContext, *arguments: Value) -> Iterator[Value]:
+            for row in rows(*arguments):
                 record = Record(wanted.names, row if len(columns) > 1 and isinstance(row, tuple) else (row,))
                 yield record if restrict is None else restrict(context, record)
 

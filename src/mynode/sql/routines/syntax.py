@@ -500,7 +500,10 @@ def _aggregate_option(cursor: Cursor) -> tuple[str, Any]:
                 pass
             return name, None
     elif name in _FUNCTION_OPTIONS:
-        return name, parse_table(cursor)
+        function = parse_table(cursor)
+        if cursor.symbol == "(":  # As in PostgreSQL, these types do not help to choose the function.
+            _in_parentheses(cursor, _type)
+        return name, function
     elif name in _TYPE_OPTIONS:
         return name, ast.TypeName(cursor.advance().value, (), 0) if cursor.symbol == STRING else _type(cursor)
     return name, "-" * cursor.accept("-") + cursor.advance().value

@@ -1,4 +1,4 @@
-"""`CREATE TABLE ... (LIKE source)`: takes columns, and whatever INCLUDING names, from a table or view.
+"""`CREATE TABLE ... (LIKE source)`: takes columns, and what INCLUDING names, from a table, view or composite type.
 
 The columns and constraints become syntax trees, as if they were written out, so they get the usual checks.
 """
@@ -11,9 +11,20 @@ from dataclasses import replace
 from mynode.base.invariant import unreachable
 from mynode.relation.constraint_names import default_names
 from mynode.relation.roles import SELECT
-from mynode.relation.schema import NO_ID, Check, Column, Identity, Index, NotNull, Sequence, Table, new_table
+from mynode.relation.schema import (
+    NO_ID,
+    Check,
+    Column,
+    Identity,
+    Index,
+    NotNull,
+    Sequence,
+    Table,
+    ViewColumn,
+    new_table,
+)
 from mynode.sql.binding.index_expressions import column_names
-from mynode.sql.binding.names import TableNames, full_type_name, stored_name
+from mynode.sql.binding.names import TableNames, full_type_name, stored_name, user_type_with_schema
 from mynode.sql.catalog.definitions import default_of
 from mynode.sql.functions.additions import current_additions
 from mynode.sql.schema.defining import copied_expression, for_table
@@ -48,17 +59,43 @@ def completed(table: Table, statement: ast.CreateTable, tables: TableNames) -> T
             for each in constraints:
                 if each.comment is not None and (own := table.row_constraint(each.name)) is not None:
                     table = table.with_constraint(each.name, replace(own, comment=each.comment))
+            table = _with_comments_of_keys(table, source) if "indexes" in like.including else table
     return table
 
 
+def _with_comments_of_keys(table: Table, source: Table) -> Table:
+    """As in PostgreSQL, the copies of keys get the comments of their indexes, but not those of their constraints."""
+
+    def names(index: Index, of: Table) -> tuple[str, ...]:
+        return tuple(of.columns[column.ordinal].name for column in index.columns)
+
+    if table.primary_key is not None and source.primary_key is not None:
+        table = replace(table, primary_key=replace(table.primary_key, comment=source.primary_key.comment))
+    comments = {names(each, source): each.comment for each in source.indexes if _is_key(each) and each.comment}
+    indexes = (
+        replace(each, comment=comments.get(names(each, table), each.comment)) if _is_key(each) else each
+        for each in table.indexes
+    )
+    return replace(table, indexes=tuple(indexes))
+
+
 def _source(like: ast.LikeTable, tables: TableNames) -> Table:
-    view = tables.view(like.table)
-    found = view or tables.find_stored(like.table)
+    name = like.table
+    own = (
+        None
+        if tables.has(name)
+        else user_type_with_schema(ast.TypeName(name.name, (), name.position, schema=name.schema))
+    )
+    if own is not None and own[1].attributes:
+        return _table_of(own[1].attributes, name.name, own[0].name)
+    found = tables.view(name) or tables.find_stored(name)
     tables.need(SELECT, found)
-    if isinstance(found, Table):
-        return found
-    columns = tuple(Column(column.name, column.type, False, slot) for slot, column in enumerate(found.columns))
-    return new_table(found.name, columns, None, found.schema)
+    return found if isinstance(found, Table) else _table_of(found.columns, found.name, found.schema)
+
+
+def _table_of(given: Iterable[ViewColumn], name: str, schema: str) -> Table:
+    columns = tuple(Column(each.name, each.type, False, slot, domain=each.domain) for slot, each in enumerate(given))
+    return new_table(name, columns, None, schema)
 
 
 def definition_of(column: Column, source: Table, like: ast.LikeTable) -> ast.ColumnDefinition:

@@ -125,13 +125,17 @@ class _Through(Target):
     # --- the statement's names ---
 
     def _name(self, name: ast.Identifier, verb: str) -> ast.Identifier:
-        found = self._in_table(find_column(self._view.as_table, name.name, name.position))
-        if not isinstance(found, int):
+        found = self._stored(find_column(self._view.as_table, name.name, name.position), verb)
+        return replace(name, name=self.table.columns[found].name)
+
+    def _stored(self, ordinal: int, verb: str, depth: int = 0) -> int:
+        """Like `_in_table`. Raises `FeatureNotSupportedError` for a computed column."""
+        if not isinstance(found := self._in_table(ordinal, depth), int):
             raise FeatureNotSupportedError(
                 f'cannot {verb} column "{found[0]}" of view "{found[1]}"',
                 detail="View columns that are not columns of their base relation are not updatable.",
             )
-        return replace(name, name=self.table.columns[found].name)
+        return found
 
     def _assigned(
         self, assignments: Sequence[ast.Assignment | ast.RowAssignment]
@@ -153,6 +157,9 @@ class _Through(Target):
             known = self._view.columns[: width_of(statement, queries)]
             given = tuple(ast.Identifier(column.name, statement.position) for column in known)
         columns = tuple(self._name(name, "insert into") for name in given)
+        for depth, level in enumerate(self._levels):  # A default is inserted like a given value.
+            for ordinal in (at for at, column in enumerate(level.view.columns) if column.default is not None):
+                self._stored(ordinal, "insert into", depth)
         if len(set(columns)) < len(set(given)) and not statement.paths:
             raise SqlSyntaxError("multiple assignments to same column", position=statement.position)
         clause = statement.on_conflict

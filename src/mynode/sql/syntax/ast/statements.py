@@ -73,7 +73,13 @@ class Release(Located):
     position: int
 
 
-TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | RollbackTo | Release
+class PrepareTransaction(Located):
+    """`PREPARE TRANSACTION 'name'`."""
+
+    position: int
+
+
+TransactionControl: TypeAlias = Begin | Commit | Rollback | Savepoint | RollbackTo | Release | PrepareTransaction
 
 # --- statements with a plan -----------------------------------------------------------------------------------------
 

@@ -190,11 +190,13 @@ def _parse_data_statement(cursor: Cursor) -> ast.DataStatement:
 # --- prepared statements --------------------------------------------------------------------------------------------
 
 
-def _parse_prepare(cursor: Cursor) -> ast.Prepare:
-    """`PREPARE name [(type, ...)] AS statement`."""
+def _parse_prepare(cursor: Cursor) -> ast.Prepare | ast.PrepareTransaction:
+    """`PREPARE name [(type, ...)] AS statement`, or `PREPARE TRANSACTION 'name'`."""
     position = cursor.advance().position
     if cursor.symbol == "TRANSACTION" and cursor.following.symbol == STRING:
-        raise cursor.unsupported("PREPARE TRANSACTION is", "Commit the transaction in one step.")
+        cursor.advance()
+        cursor.advance()
+        return ast.PrepareTransaction(position)
     name = cursor.name("a statement name").value
     types = parse_list(cursor, parse_type) if cursor.accept("(") else ()
     cursor.expect("AS")
