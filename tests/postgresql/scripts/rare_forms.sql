@@ -66,6 +66,9 @@ SELECT b FROM ROWS FROM (unnest(ARRAY[(1, 2)]) AS (a int, b int), generate_serie
 --> [NULL]
 SELECT * FROM unnest(ARRAY[(1, 2)]) AS t (a int, b text)
 --> ERROR 42804
+CREATE VIEW pairs AS SELECT * FROM ROWS FROM (unnest(ARRAY[(1, 2)]) AS (a int, b int)) WITH ORDINALITY
+SELECT b, ordinality FROM pairs
+--> [2|1]
 SELECT * FROM unnest(ARRAY[(1, 2)]) AS t (a int)
 --> ERROR 42804
 SELECT * FROM unnest(ARRAY[ROW('a', NULL)::place]) AS t (a text, b int[])

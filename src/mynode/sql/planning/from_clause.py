@@ -71,7 +71,18 @@ from mynode.sql.plan.result import NO_ORIGIN, ROW_KEY
 from mynode.sql.planning import retired_columns
 from mynode.sql.planning.locking import clauses_for, with_clauses
 from mynode.sql.syntax import ast
-from mynode.values.types import BIGINT, BOOLEAN, BYTEA, OID, RECORD, has_rows, is_composite, record_of, with_whole_parts
+from mynode.values.types import (
+    BIGINT,
+    BOOLEAN,
+    BYTEA,
+    OID,
+    RECORD,
+    SqlType,
+    has_rows,
+    is_composite,
+    record_of,
+    with_whole_parts,
+)
 lazy from mynode.sql.planning import samples
 lazy from mynode.sql.policies import api as policies
 lazy from mynode.sql.routines import api as routines
@@ -472,14 +483,18 @@ def _with_definitions(calls: list[Call], reference: ast.FunctionTable | ast.RowD
         raise SqlSyntaxError(
             f'a column definition list is {rule} for functions returning "record"', position=reference.position
         )
-    names = (column.name for column in reference.columns)
-    columns = tuple(zip(names, map(resolve_type, reference.types), strict=True))
+    columns = _defined_columns(reference)
     domains = [None if by_older_rules() else domain_named(each) for each in reference.types]
     if calls[0].function.routine or any(domains) or any(has_rows(type_) for _, type_ in columns):
         return [routines.with_columns(calls[0], columns, domains)]
     row, wholes = record_of(tuple((name, whole.base) for name, whole in columns)), tuple(each for _, each in columns)
     whole = with_whole_parts(row, wholes) if len(wholes) > 1 else wholes[0]
     return [Call(with_columns(calls[0].function.label, columns), calls[0].arguments, whole)]
+
+
+def _defined_columns(reference: ast.FunctionTable | ast.RowDefinition) -> tuple[tuple[str, SqlType], ...]:
+    """The columns of `AS (name type, ...)`. In a view, the name for WITH ORDINALITY follows them without a type."""
+    return tuple(zip((column.name for column in reference.columns), map(resolve_type, reference.types), strict=False))
 
 
 def _returns_unnamed_rows(call: Call) -> bool:
@@ -489,12 +504,12 @@ def _returns_unnamed_rows(call: Call) -> bool:
 
 def _with_names(call: Call, reference: ast.FunctionTable | ast.RowDefinition) -> Call:
     """The call of a function that `_returns_unnamed_rows`, whose entries get the names of the list."""
-    types = [type_ for _, type_ in call.type.fields]
-    if types != [resolve_type(each).base for each in reference.types]:
+    fields = tuple((name, whole.base) for name, whole in _defined_columns(reference))
+    if [type_ for _, type_ in call.type.fields] != [type_ for _, type_ in fields]:
         raise DatatypeMismatchError(
             "function return row and query-specified return row do not match", position=reference.position
         )
-    row = record_of(tuple(zip((column.name for column in reference.columns), types, strict=True)))
+    row = record_of(fields)
     columns = tuple((name, row) for name, _ in call.function.columns)
     return Call(replace(call.function, result=row, columns=columns), call.arguments)
 
