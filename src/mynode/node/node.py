@@ -301,6 +301,7 @@ class Node:
             state_machine=self._state_inbox,
             locks=self._locks_inbox,
             newest=self.newest_view,
+            published=self.raft,
             proposal_ids=self._proposal_ids,
             measures=self.measures,
             alarms=self._alarms,

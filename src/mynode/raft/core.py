@@ -228,8 +228,9 @@ class RaftCore:
         role = state.role
         if role is Role.FOLLOWER and not state.is_voter:
             role = Role.REPLICA if state.is_replica else Role.LEARNER
+        index = None if self._rounds is None else self._rounds.standing_index()
         return Standing(
-            role, state.term, state.commit, log.last_index, log.last_term, log.durable_index, self.has_lease()
+            role, state.term, state.commit, log.last_index, log.last_term, log.durable_index, self.has_lease(), index
         )
 
     def status(self) -> RaftStatus:

@@ -164,7 +164,11 @@ class LeaderChange(Frozen):
 
 
 class Standing(Frozen):
-    """Where a node stands: the part of `RaftStatus` that is cheap enough to take after each step."""
+    """Where a node stands: the part of `RaftStatus` that is cheap enough to take after each step.
+
+    Attributes:
+        read_index: that of every read that begins before the next step; None if a read must ask for one.
+    """
 
     role: Role
     term: Term
@@ -173,6 +177,7 @@ class Standing(Frozen):
     last_term: Term
     durable_index: LogIndex
     has_lease: bool
+    read_index: LogIndex | None
 
 
 class Objection(Frozen):

@@ -473,3 +473,19 @@ def test_an_address_of_the_first_voters_stays_with_them() -> None:
     leader.step([Persisted(2)])
     effects = leader.step([ChangeMembership(b"c", MembershipChange(ChangeKind.ADD_LEARNER, 2, "two:2"))])
     assert effects.membership == Membership({1: "one:1"}, {2: "two:2"})
+
+
+def test_only_a_leader_that_is_the_only_voter_has_a_standing_read_index() -> None:
+    alone = core(size=1)
+    alone.step([Tick()])
+    alone.step([Persisted(1)])
+    assert (alone.standing().role, alone.standing().read_index) == (Role.LEADER, None), (
+        "nothing of its term is committed"
+    )
+    alone.step([Persisted(2)])
+    assert alone.standing().read_index == 1
+    alone.step([Propose((proposal(b"a"),))])
+    assert alone.standing().read_index == 1
+    alone.step([Persisted(3)])
+    assert alone.standing().read_index == 2
+    assert elected(2).nodes[1].core.standing().read_index is None

@@ -192,6 +192,7 @@ class BatchRunner:
     def _begin_all(self, new: list[tuple[Slot, StatementRequest]], statements: list[ShortStatement]) -> list[Query]:
         """Add those that have steps to `statements`. Returns the pure queries that need not wait for a view."""
         now, version, waits = trio.current_time(), self._access.newest_view.version, self.waits
+        round_ = waits.confirmed if self._access.is_newest_fresh() else waits.round
         at_once: list[Query] = []
         later: list[Query] = []
         running, waiting = Activity(now, version), Activity(now, version, SNAPSHOT)
@@ -200,7 +201,7 @@ class BatchRunner:
             if slot.pipelined and session.is_in_transaction:
                 slot.pipelined -= 1
             else:
-                slot.round, slot.pipelined = waits.round, len(slot.waiting)
+                slot.round, slot.pipelined = round_, len(slot.waiting)
             if slot.connection.overflow or not request.timeout_ms or request.sequence in slot.unwanted:
                 session.begin(now, version)
                 self._begin_alone(slot, request)

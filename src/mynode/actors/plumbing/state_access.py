@@ -11,6 +11,7 @@ import trio
 
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.protocol import (
     AbandonProposal,
     LockAsk,
@@ -73,6 +74,7 @@ class StateAccess:
         state_machine: Inbox[StateMessage],
         locks: Inbox[LocksMessage],
         newest: NewestView,
+        published: PublishedRaft,
         proposal_ids: ProposalIds,
         measures: Measures,
         alarms: Alarms,
@@ -81,6 +83,7 @@ class StateAccess:
         self._raft = raft
         self._locks = locks
         self._newest = newest
+        self._published = published
         self._state_machine = state_machine
         self._proposal_ids = proposal_ids
         self.commits = measures.commits
@@ -93,6 +96,11 @@ class StateAccess:
     def newest_view(self) -> ReadView:
         """The newest view of this node, without waiting."""
         return self._newest.value
+
+    def is_newest_fresh(self) -> bool:
+        """Whether `newest_view` is known to be a fresh view, without a request to raft."""
+        index = self._published.standing.read_index
+        return index is not None and self._newest.value.version >= index
 
     async def open_view(self, at_least: Version) -> ReadView:
         """The newest view of this node, once it has applied `at_least`."""
