@@ -10,6 +10,7 @@ from typing import Final
 import trio
 
 from mynode.actors.plumbing.connection import FrontConnection
+from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus, SessionPort
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, DataDirectoryError, ShuttingDownError
@@ -92,10 +93,9 @@ async def open_embedded(directory: Path) -> AsyncIterator[EmbeddedTransport]:
     """
     log_warnings_only()
     _refuse_cluster(directory)
-    with open_files(directory, IDENTITY) as files:
-        node = Node(
-            IDENTITY, {IDENTITY.node_id: ADDRESS}, files, timing=Timing(tick_ms=10), surroundings=Surroundings()
-        )
+    with open_files(directory, IDENTITY) as files, disk_thread() as run_log_work:
+        surroundings = Surroundings(run_log_work=run_log_work)
+        node = Node(IDENTITY, {IDENTITY.node_id: ADDRESS}, files, timing=Timing(), surroundings=surroundings)
         async with trio.open_nursery() as nursery:
             running = trio.CancelScope(shield=True)  # The node stops in order, even if the caller is cancelled.
             nursery.start_soon(_run, node, running)

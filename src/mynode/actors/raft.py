@@ -180,6 +180,8 @@ class RaftActor:
 
     async def run(self) -> None:
         """Run the actor until it is cancelled."""
+        if self._published.membership.quorum == 1:  # The only voter is elected at its first tick, which need not wait.
+            self._post_tick()
         async with trio.open_nursery() as nursery:
             nursery.start_soon(self._ticker.run, self._post_tick)
             await self._take_messages()
