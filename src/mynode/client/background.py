@@ -11,7 +11,9 @@ from contextlib import AbstractAsyncContextManager, suppress
 from contextvars import copy_context
 from dataclasses import dataclass, field
 from functools import cache, partial
-from typing import Final, cast
+from itertools import chain, islice
+from queue import Empty, SimpleQueue
+from typing import Any, Final, cast
 
 import trio
 
@@ -29,6 +31,10 @@ from mynode.session.signals import Notification
 
 CANCEL_TIMEOUT_S: Final = 2.0
 """How long an interrupted caller waits for its statement to end."""
+LINGER_S: Final = 0.001
+"""After a call, the loop stands still for so long in case the next one follows, which then costs a quarter less."""
+CALLS_IN_A_ROW: Final = 64
+"""After so many, the loop gets a turn even if none of them has waited."""
 
 
 @dataclass(slots=True, eq=False)
@@ -66,6 +72,7 @@ class BackgroundSession:
 
     Invariants:
     - Every call is answered exactly once, even if the loop ends meanwhile.
+    - `_calls` has at most one call. While `_is_expecting`, a task is sure to look there, so the loop needs no wake-up.
     - A forked child does not have the thread. It uses neither the lock, whose state the fork may have frozen, nor the
       loop's wake-up socket, which it shares with the parent.
     """
@@ -75,6 +82,8 @@ class BackgroundSession:
         self._connect = connect
         self._lock = threading.Lock()
         self._interrupted: Future[object] | None = None
+        self._calls: SimpleQueue[_Call[Any]] = SimpleQueue()
+        self._is_expecting = False
         self._scope = trio.CancelScope()
         self._session: Session | None = None
         self._nursery: trio.Nursery | None = None
@@ -165,16 +174,20 @@ class BackgroundSession:
             if self._interrupted is not None:
                 wait([self._interrupted])
                 self._interrupted = None
-            try:  # one block for both lines, as Ctrl-C may come between them
-                token.run_sync_soon(self._begin, call)
+            try:  # one block for all lines, as Ctrl-C may come between them
+                self._calls.put(call)
+                if not self._is_expecting:
+                    token.run_sync_soon(self._begin)
                 return call.answer.result()
             except trio.RunFinishedError:
+                self._take()
                 error = self._error_when_ended()
                 raise error from error.__cause__
             except KeyboardInterrupt:
                 self._interrupted = cast("Future[object]", call.answer)
                 with suppress(trio.RunFinishedError):
                     token.run_sync_soon(call.scope.cancel)
+                    token.run_sync_soon(self._begin)
                     wait([call.answer], CANCEL_TIMEOUT_S)
                 raise
 
@@ -216,12 +229,31 @@ class BackgroundSession:
                     finally:
                         self._nursery = None
 
-    def _begin[T](self, call: _Call[T]) -> None:
+    def _begin(self) -> None:
+        if (call := self._take()) is None:
+            return
         if self._nursery is None or self._session is None:
             call.answer.set_exception(ClientClosedError("the connection is closed"))
         else:
             # Trio calls this outside any task. New tasks need the client's context, by which links find the event loop.
-            self._context.run(self._nursery.start_soon, call.run, self._session)
+            self._context.run(self._nursery.start_soon, self._run_calls, call, self._session)
+
+    async def _run_calls(self, first: _Call[Any], session: Session) -> None:
+        """Run the call, and those that follow at once."""
+        self._is_expecting = True
+        try:
+            following = iter(partial(self._take, LINGER_S), None)
+            for call in chain([first], islice(following, CALLS_IN_A_ROW)):
+                await call.run(session)
+        finally:
+            self._is_expecting = False
+            self._begin()
+
+    def _take(self, timeout_s: float = 0) -> _Call[Any] | None:
+        try:
+            return self._calls.get(timeout=timeout_s)
+        except Empty:
+            return None
 
 
 async def _execute(call: Call, session: Session, *, begins: bool) -> Result:

@@ -17,6 +17,7 @@ import pytest
 import mynode
 from mynode import dbapi
 from mynode.base.errors import InvariantViolation
+from mynode.client import background
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.dbapi.connection import Connection, open_connection
@@ -286,6 +287,19 @@ def test_threads_share_a_connection(connection: Connection, cluster: FakeCluster
     for thread in threads:
         thread.join()
     assert sorted(cluster.applied) == sorted(f"INSERT {number}" for number in range(200))
+
+
+@pytest.mark.parametrize(("linger_s", "in_a_row"), [(0, 64), (0.001, 1)])
+def test_no_call_is_missed_when_the_loop_stops_expecting_one(
+    cluster: FakeCluster, monkeypatch: pytest.MonkeyPatch, linger_s: float, in_a_row: int
+) -> None:
+    monkeypatch.setattr(background, "LINGER_S", linger_s)
+    monkeypatch.setattr(background, "CALLS_IN_A_ROW", in_a_row)
+    with connect(cluster) as connection:
+        for number in range(100):
+            connection.cursor().execute(f"INSERT {number}")
+            connection.commit()  # This waits for nothing.
+    assert list(cluster.applied) == [f"INSERT {number}" for number in range(100)]
 
 
 def test_closing_from_another_thread_answers_the_call_that_waits(cluster: FakeCluster) -> None:
