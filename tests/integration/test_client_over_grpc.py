@@ -58,8 +58,12 @@ class FakePorts:
     def connect(self, user: str = "mynode", *, with_members: bool = False) -> FakeConnection:
         return FakeConnection(self._node.open_stream())
 
-    async def roles(self, *, fresh: bool) -> Roles:
-        return await no_roles(fresh)
+    def known_roles(self) -> Roles:
+        return no_roles()
+
+    async def fresh_roles(self) -> Roles:
+        await trio.lowlevel.checkpoint()
+        return no_roles()
 
     async def status(self) -> NodeStatus:
         return await self._node.status()

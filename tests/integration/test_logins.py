@@ -32,7 +32,7 @@ from mynode.rpc.operator import ask_transfer
 from mynode.rpc.watch import open_reports
 from mynode.trio import connect
 from tests.support.grpc import IndependentClient, make, serving
-from tests.support.ports import ScriptedNode, no_roles
+from tests.support.ports import ScriptedNode
 from tests.support.postgres_clients import in_thread
 
 
@@ -243,10 +243,8 @@ async def test_a_user_postgres_that_is_dropped_during_its_login(node: Node, tran
 
 async def test_a_restarted_node_does_not_trust_its_old_roles() -> None:
     class Restarted(ScriptedNode):
-        async def roles(self, *, fresh: bool) -> Roles:
-            if fresh:
-                raise NoQuorumError("no leader")
-            return await no_roles(fresh)
+        async def fresh_roles(self) -> Roles:
+            raise NoQuorumError("no leader")
 
     async with serving(Restarted()) as address:
         with pytest.raises(psycopg.OperationalError, match="no quorum since it started"):

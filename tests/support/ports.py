@@ -10,6 +10,7 @@ from typing import NoReturn
 import trio
 
 from mynode.actors.plumbing.ports import (
+    Diversion,
     Hello,
     Members,
     MemberStatus,
@@ -76,7 +77,7 @@ STATUS = NodeStatus(
 )
 
 
-async def no_roles(_):
+def no_roles() -> Roles:
     """The roles of a new cluster."""
     return {role.name: role for role in ALWAYS}
 
@@ -102,8 +103,12 @@ class ScriptedConnection:
         self._waiting: list[StatementRequest] = []
         self._wake = trio.Event()
         self._shut = False
+        self.diversion: Diversion | None = None
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
+        if self.diversion is not None:
+            self.diversion.inbox.post([(self.diversion.line, None)])
+            self.diversion = None
         for request in requests:
             self.requests.append(request)
             match request:
@@ -211,8 +216,12 @@ class ScriptedNode:
         self.connections.append(ScriptedConnection())
         return self.connections[-1]
 
-    async def roles(self, *, fresh: bool) -> Roles:
-        return await no_roles(fresh)
+    def known_roles(self) -> Roles:
+        return no_roles()
+
+    async def fresh_roles(self) -> Roles:
+        await trio.lowlevel.checkpoint()
+        return no_roles()
 
     @property
     def troubles(self) -> tuple[str, ...]:

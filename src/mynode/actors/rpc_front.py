@@ -10,6 +10,7 @@ batches.
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping
+from functools import partial
 from math import inf
 from typing import Final, Protocol, assert_never
 
@@ -18,7 +19,7 @@ import trio
 from mynode.actors.plumbing.batch_runner import BatchRunner, Slot
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.mailbox import Forwarded, Inbox
-from mynode.actors.plumbing.open_session import OpenSession, Reason
+from mynode.actors.plumbing.open_session import OpenSession, Reason, RunAlone
 from mynode.actors.plumbing.published import Published
 from mynode.actors.protocol import (
     Disconnect,
@@ -272,11 +273,10 @@ class RpcFrontActor:
 
         soon = trio.lowlevel.current_trio_token().run_sync_soon
         session = self._make_session(session_id, connection, wake)
-        slot = Slot(session_id, connection, Inbox(1), wake, session)
+        slot = Slot(session_id, connection, partial(_start_task, nursery, self._services), wake, session)
         session.session.observed(lambda: trio.current_time() - session.activity.started, cancel)
         self._slots.setdefault(connection, {})[session_id] = slot
         self._count.value += 1
-        nursery.start_soon(run_session, slot.task, self._services)
 
     def _close(self, slot: Slot, why: MyNodeError) -> None:
         """Refuse the session's waiting statements, and end it once its running statement has its reply."""
@@ -293,7 +293,8 @@ class RpcFrontActor:
             del slots[slot.id]
         slot.has_ended = True
         self._batches.send_replies()  # A relay sends nothing about a session after its end.
-        slot.task.close()
+        if slot.task is not None:
+            slot.task.close()
         self._alarms.clear(slot.wake)
         self._count.value -= 1
         slot.session.close()
@@ -312,6 +313,12 @@ class RpcFrontActor:
         elif (deadline := slot.session.idle_until()) < slot.alarm:
             slot.alarm = deadline
             self._alarms.set(slot.wake, deadline)
+
+
+def _start_task(nursery: trio.Nursery, services: Services) -> Inbox[RunAlone]:
+    inbox: Inbox[RunAlone] = Inbox(1)
+    nursery.start_soon(run_session, inbox, services)
+    return inbox
 
 
 def _busy(why: str) -> NodeBusyError:

@@ -41,7 +41,7 @@ _TIMELINE: Final = 1
 
 async def check_login(sessions: SessionPort, user: str) -> None:
     """Raises `InsufficientPrivilegeError` unless the user may open a replication connection."""
-    check_may_replicate((await sessions.roles(fresh=True)).get(user), "start a WAL sender process")
+    check_may_replicate((await sessions.fresh_roles()).get(user), "start a WAL sender process")
 
 
 class Replication:

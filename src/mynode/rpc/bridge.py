@@ -7,8 +7,8 @@
 | asyncio | Trio    | `Crossing`: a queue                                       | 5 µs per wake-up                |
 | either  | either  | a plain call: `send_nowait`, `set_result`, `Event.set`    | nothing                         |
 
-Every iteration of asyncio's loop (`loop`) costs a turn of Trio's scheduler, so there must be no asyncio task per
-message.
+An iteration of asyncio's loop (`loop`) costs a turn of Trio's scheduler, unless it directly follows a socket's
+callback. So there must be no asyncio task per message.
 """
 
 from __future__ import annotations

@@ -27,7 +27,7 @@ async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessa
     connection, header = bounded(stream).connection, _header(stream)
     if connection.login is not None and connection.login[0] == header:
         _, user, user_id = connection.login
-        if user_id == await in_trio(logins.id_of, user):
+        if user_id == logins.id_of(user):
             return user
     name, password = read_credentials(header)
     await in_trio(logins.catch_up)
@@ -36,7 +36,7 @@ async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessa
     except MyNodeError:
         connection.hang_up()
         raise
-    connection.login = header, user, await in_trio(logins.id_of, user)
+    connection.login = header, user, logins.id_of(user)
     return user
 
 

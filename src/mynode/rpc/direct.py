@@ -8,7 +8,8 @@ bytes, big-endian, and its bytes.
 
 Messages travel in DATA frames of HTTP/2 (RFC 9113, section 6.1): 3 bytes of length, the type 0, a byte of flags, a
 stream id of 4 bytes, and the data. h2 takes longer for a frame than Raft takes for the message in it. So frames
-without flags are read and written here, and h2 only counts their bytes. All other frames take the usual path.
+without flags are read and written here, and h2 only counts their bytes. So is the answer to a unary call, whose
+headers never differ. All other frames take the usual path.
 """
 
 from __future__ import annotations
@@ -16,20 +17,28 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from struct import Struct
-from typing import Final
+from typing import Any, Final
 
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
-from grpclib.protocol import EventsProcessor, Stream
+from grpclib.protocol import Connection, EventsProcessor, Stream
+from grpclib.server import Stream as ServerCall
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, LONG_BYTES, MAX_REQUEST_FRAME_BYTES
-from mynode.rpc.internals import count_received, count_sent, http2_of, transport_of
+from mynode.rpc.internals import count_answer, count_received, count_sent, http2_of, stream_of, transport_of
 from mynode.rpc.protobuf import DELIMITED, field_tag, varint
 
 PREFIX: Final = Struct(">?I")
 _FRAME: Final = Struct(">IBI")
 """The header of a frame: 256 * length + type, flags, stream id."""
+_HEADERS: Final = 1
+_END_STREAM: Final = 1
+_END_HEADERS: Final = 4
+"""The type of a frame, and two flags."""
+_OK_HEADERS: Final = b"\x88\x0f\x10\x16application/grpc+proto"
+_OK_TRAILERS: Final = b"\x00\x0bgrpc-status\x010"
+"""`:status: 200`, `content-type` and `grpc-status: 0`, in the forms of HPACK that change no table (RFC 7541, 6.2.2)."""
 ACKNOWLEDGED_AT_ONCE: Final = 16 * KIB
 """Received bytes are acknowledged in steps of this size: small enough that the unacknowledged rest of all streams of a
 connection, 100 at most, never fills its window."""
@@ -252,12 +261,32 @@ def send_nowait(stream: Stream, message: bytes) -> bool:
     The stream's headers must be sent, and no other message may be half sent.
     """
     connection, size = stream.connection, PREFIX.size + len(message)
-    if stream.id is None or connection.is_closing() or not connection.write_ready.is_set():
+    if stream.id is None or not _is_writable(connection) or not count_sent(http2_of(connection), stream.id, size):
         return False
-    if not count_sent(http2_of(connection), stream.id, size):
-        return False
-    transport_of(connection).write(_FRAME.pack(size << 8, 0, stream.id) + PREFIX.pack(False, len(message)) + message)
+    transport_of(connection).write(_data_frame(stream.id, message))
     return True
+
+
+def answer_nowait(call: ServerCall[Any, Any], message: bytes) -> bool:
+    """End a unary call that has sent nothing yet, with this message and the status OK, in one write.
+
+    Returns False, and sends nothing, if that is not possible now.
+    """
+    stream = stream_of(call)
+    if stream.id is None or not _is_writable(stream.connection) or not count_answer(call, PREFIX.size + len(message)):
+        return False
+    headers = _FRAME.pack(len(_OK_HEADERS) << 8 | _HEADERS, _END_HEADERS, stream.id) + _OK_HEADERS
+    trailers = _FRAME.pack(len(_OK_TRAILERS) << 8 | _HEADERS, _END_HEADERS | _END_STREAM, stream.id) + _OK_TRAILERS
+    transport_of(stream.connection).write(headers + _data_frame(stream.id, message) + trailers)
+    return True
+
+
+def _is_writable(connection: Connection) -> bool:
+    return not connection.is_closing() and connection.write_ready.is_set()
+
+
+def _data_frame(stream_id: int, message: bytes) -> bytes:
+    return _FRAME.pack((PREFIX.size + len(message)) << 8, 0, stream_id) + PREFIX.pack(False, len(message)) + message
 
 
 async def send_long(stream: Stream, field: int, *parts: bytes) -> None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import os
 import struct
 from collections.abc import Callable, Iterable
@@ -12,11 +13,13 @@ from uuid import UUID
 
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.ports import ClientConnection
+from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
+from mynode.base.invariant import unreachable
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S, MAX_EXECUTE_BYTES, MAX_PARAMETERS
 from mynode.base.sql_errors import FeatureNotSupportedError, ProgramLimitExceededError
 from mynode.rpc.bridge import in_trio
+from mynode.rpc.direct import answer_nowait
 from mynode.rpc.generated.mynode.v1 import ExecuteRequest
 from mynode.rpc.generated.mynode.v1 import Value as ProtoValue
 from mynode.rpc.protobuf import FIXED64, VARINT, Encoded, ProtoMessage, delimited, field_tag, unless_default, varint
@@ -57,13 +60,28 @@ async def execute(stream: Stream[ExecuteRequest, ProtoMessage], connect: Callabl
             f"{error.message}: it is unknown whether the earlier call was executed",
             hint="Send it again with the same session and sequence number.",
         ) from error
-    await stream.send_message(response)
+    if not answer_nowait(stream, response.data):
+        await stream.send_message(response)
+
+
+class _OnlyReply(asyncio.Future[StatementReply | None]):
+    """The `Recipient` of a call's connection. Its result is None if the replies must be taken from the connection."""
+
+    def post(self, message: Diverted) -> None:
+        if not self.done():
+            self.set_result(message[0][1])
 
 
 async def _answer(request: StatementRequest, connection: ClientConnection) -> Encoded:
+    """Most statements have one reply, which needs no Trio task to wait for it."""
+    response, only = _Response(), _OnlyReply()
     try:
+        connection.diversion = Diversion(only, None)
         connection.submit([request])
-        return await in_trio(_collect, connection)
+        if (reply := await only) is None:
+            return await in_trio(_collect, connection, response)
+        signals = [each for session, signal in connection.take_signals() for each in signal.replies(session)]
+        return response.add([*signals, reply]) or unreachable("a diverted reply is final")
     finally:
         connection.close()
 
@@ -100,31 +118,42 @@ def _python_value(value: ProtoValue) -> Value:
     return None
 
 
-async def _collect(connection: ClientConnection) -> Encoded:
-    """Combine all replies to the statement in one message."""
-    columns: list[ColumnInfo] = []
-    rows = bytearray()
-    is_listening = False
-    while replies := await connection.replies():
+class _Response:
+    """Combines all replies to a statement in one message."""
+
+    def __init__(self) -> None:
+        self._columns: list[ColumnInfo] = []
+        self._rows = bytearray()
+        self._is_listening = False
+
+    def add(self, replies: Iterable[StatementReply]) -> Encoded | None:
+        """Returns the message once it is complete. Raises the statement's error."""
         for reply in replies:
             if reply.error is not None:
                 raise reply.error.to_error()
             if reply.sequence == UNASKED:
-                is_listening = True
+                self._is_listening = True
                 continue
-            if reply.state is not None or (is_listening and reply.is_final):
+            if reply.state is not None or (self._is_listening and reply.is_final):
                 raise _not_lasting(reply)
-            columns += reply.columns or ()
-            changes = [result_padding(column.type_name) for column in columns]
-            rows += encode_rows(changed_rows(reply.rows, changes) if any(changes) else reply.rows)
-            if len(rows) > MAX_EXECUTE_BYTES:
+            self._columns += reply.columns or ()
+            changes = [result_padding(column.type_name) for column in self._columns]
+            self._rows += encode_rows(changed_rows(reply.rows, changes) if any(changes) else reply.rows)
+            if len(self._rows) > MAX_EXECUTE_BYTES:
                 raise _too_large(reply)
             if reply.transaction is TransactionStatus.OPEN:
                 raise FeatureNotSupportedError(
                     "a single call cannot begin a transaction", hint="Use the streaming call SqlService.Session."
                 )
             if reply.completion is not None:
-                return Encoded(_encode_head(columns, reply.completion, reply.version) + rows)
+                return Encoded(_encode_head(self._columns, reply.completion, reply.version) + self._rows)
+        return None
+
+
+async def _collect(connection: ClientConnection, response: _Response) -> Encoded:
+    while replies := await connection.replies():
+        if (message := response.add(replies)) is not None:
+            return message
     raise OutcomeUnknownError("the node stopped before the statement was answered: it may have been executed")
 
 

@@ -18,7 +18,7 @@ from h2.connection import H2Connection
 from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, Event
 from h2.frame_buffer import FrameBuffer
-from h2.stream import H2Stream, StreamState
+from h2.stream import H2Stream, StreamInputs, StreamState
 
 PRIVATE: Final = {
     Connection: ("_connection", "_transport"),
@@ -26,7 +26,7 @@ PRIVATE: Final = {
     H2Stream: ("state_machine", "outbound_flow_control_window", "_inbound_window_manager", "_expected_content_length"),
     Server: ("_handlers", "_protocol_factory"),
     Channel: ("_protocol_factory",),
-    ServerCall: ("_stream", "_recv_type", "_send_type"),
+    ServerCall: ("_stream", "_recv_type", "_send_type", "_send_trailing_metadata_done"),
     ClientCall: ("_stream",),
     Wrapper: ("_error",),
     FrameBuffer: ("_data", "_headers_buffer"),
@@ -34,6 +34,7 @@ PRIVATE: Final = {
 }
 """The private attributes by class. `BoundedServer` and `BoundedChannel` override `_protocol_factory`."""
 _OPEN: Final = StreamState.OPEN
+_ANSWER: Final = StreamInputs.SEND_HEADERS, StreamInputs.SEND_END_STREAM
 
 
 class GracefulH2Connection(H2Connection):
@@ -105,15 +106,29 @@ def count_received(http2: H2Connection, stream_id: int, size: int) -> bool:
     return True
 
 
-def count_sent(http2: H2Connection, stream_id: int, size: int) -> bool:
+def count_sent(http2: H2Connection, stream_id: int, size: int, state: StreamState = _OPEN) -> bool:
     """Count a DATA frame for flow control, as if h2 had sent it. Returns False if it must not be sent now."""
     stream = http2.streams.get(stream_id)
-    if stream is None or stream.state_machine.state is not _OPEN or size > http2.max_outbound_frame_size:
+    if stream is None or stream.state_machine.state is not state or size > http2.max_outbound_frame_size:
         return False
     if size > stream.outbound_flow_control_window or size > http2.outbound_flow_control_window:
         return False
     stream.outbound_flow_control_window -= size
     http2.outbound_flow_control_window -= size
+    return True
+
+
+def count_answer(call: ServerCall[Any, Any], size: int) -> bool:
+    """Note that the call has ended with headers, one DATA frame and trailers, as if grpclib had sent them.
+
+    Returns False if it must do that itself: for example, the next headers must confirm a new size of HPACK's table.
+    """
+    http2, stream_id = http2_of(call._stream.connection), call._stream.id or 0
+    if http2.encoder.header_table.resized or not count_sent(http2, stream_id, size, StreamState.HALF_CLOSED_REMOTE):
+        return False
+    for sent in _ANSWER:
+        http2.streams[stream_id].state_machine.process_input(sent)
+    call._send_trailing_metadata_done = True
     return True
 
 

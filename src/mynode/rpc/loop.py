@@ -6,7 +6,9 @@ and runs its callbacks whenever it has work:
 | work                   | how Trio notices                                                        |
 |------------------------|-------------------------------------------------------------------------|
 | a socket is ready      | the loop's selector has a Trio task that waits for it                   |
-| a callback or a timer  | `call_soon` and `call_at` move the deadline of a sleeping task          |
+| a callback from that   | the same task runs it at once                                           |
+| any other callback     | `call_soon` wakes a sleeping task                                       |
+| a timer                | `call_at` moves the deadline of that task                               |
 
 The loop is asyncio's "running loop" only while its own code runs. Nothing global is set or patched, so the program
 around it can use asyncio as it likes, even in the same thread. A thread of its own would be simpler, but every message
@@ -36,7 +38,7 @@ class _TrioSelector(selectors.SelectSelector):
     Reporting the event to the loop instead would cost a whole iteration for each read.
     """
 
-    def __init__(self, nursery: trio.Nursery, loop: asyncio.AbstractEventLoop) -> None:
+    def __init__(self, nursery: trio.Nursery, loop: TrioDrivenLoop) -> None:
         super().__init__()
         self._nursery = nursery
         self._loop = loop
@@ -76,15 +78,14 @@ class _TrioSelector(selectors.SelectSelector):
     # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
     @trio.lowlevel.enable_ki_protection
     async def _watch(self, key: selectors.SelectorKey, event: int, scope: trio.CancelScope) -> None:
-        wait, running, descriptor = _WAITS[event], Running(self._loop), key.fd
+        wait, descriptor = _WAITS[event], key.fd
         reader, writer = key.data
         handle = reader if event == selectors.EVENT_READ else writer
         with scope:
             while self._keys.get(descriptor) is key:
                 await wait(descriptor)
                 if self._keys.get(descriptor) is key:
-                    with running:
-                        handle._run()
+                    self._loop.iterate(handle)
 
 
 class Running:
@@ -128,7 +129,9 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
         """The tasks that wait for sockets run in `nursery`, shielded, until the loop is closed."""
         self._clock = trio.lowlevel.current_clock()
         self._sleep = trio.CancelScope()
-        self._is_driven = False
+        self._idle = trio.lowlevel.ParkingLot()
+        self._running = Running(self)
+        self._is_driven = self._is_iterating = False
         super().__init__(_TrioSelector(nursery, self))
 
     @trio.lowlevel.enable_ki_protection
@@ -137,15 +140,30 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
         self._is_driven = True
         try:
             while True:
-                if self._ready:
-                    await trio.lowlevel.checkpoint()
-                else:
-                    with trio.move_on_at(self._scheduled[0].when() if self._scheduled else math.inf) as self._sleep:
-                        await trio.sleep_forever()
-                with Running(self):
-                    self._run_once()
+                with trio.move_on_at(self._scheduled[0].when() if self._scheduled else math.inf) as self._sleep:
+                    while True:
+                        if self._ready:
+                            await trio.lowlevel.checkpoint()
+                        else:
+                            await self._idle.park()
+                        self.iterate()
+                self.iterate()
         finally:
             self._is_driven = False
+
+    def iterate(self, event: asyncio.Handle | None = None) -> None:
+        """Run one iteration of the loop. With the callback of a socket, run that, and the iteration only if needed."""
+        self._is_iterating = True
+        try:
+            with self._running:
+                if event is not None:
+                    event._run()
+                if event is None or self._ready:
+                    self._run_once()
+        finally:
+            self._is_iterating = False
+        if self._ready:
+            self._idle.unpark()
 
     async def wind_down(self) -> None:
         """In asyncio: cancel all other tasks and wait for them, then close the connections that are still open."""
@@ -178,7 +196,8 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
     ) -> asyncio.Handle:
         """Schedule a callback, and wake the task that runs it."""
         handle = super().call_soon(callback, *args, context=context)
-        self._sleep.cancel()
+        if not self._is_iterating:
+            self._idle.unpark()
         return handle
 
     def call_at[*Ts](

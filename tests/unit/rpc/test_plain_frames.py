@@ -8,12 +8,13 @@ from types import SimpleNamespace
 import pytest
 from h2.config import H2Configuration
 from h2.connection import H2Connection
-from h2.events import DataReceived
+from h2.events import DataReceived, ResponseReceived, StreamEnded, TrailersReceived
 from h2.exceptions import FlowControlError
+from h2.settings import SettingCodes
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.rpc.direct import PlainFrames
+from mynode.rpc.direct import PlainFrames, answer_nowait
 from mynode.rpc.internals import count_received, count_sent
 
 FRAME = b"\0\0\1\0\0\0\0\0\1x"
@@ -65,3 +66,44 @@ def test_a_stream_that_has_ended_is_left_to_h2() -> None:
     server.receive_data(client.data_to_send())
     assert not count_sent(client, 1, 1)
     assert not count_received(server, 1, 1)
+
+
+def call_at(server: H2Connection, written: list[bytes]) -> SimpleNamespace:
+    connection = SimpleNamespace(
+        _connection=server,
+        _transport=SimpleNamespace(write=written.append),
+        is_closing=lambda: False,
+        write_ready=SimpleNamespace(is_set=lambda: True),
+    )
+    return SimpleNamespace(_stream=SimpleNamespace(id=1, connection=connection))
+
+
+def test_an_answer_is_one_write_that_closes_the_stream_on_both_sides() -> None:
+    (client, server), written = connected(), []
+    client.end_stream(1)
+    server.receive_data(client.data_to_send())
+    assert answer_nowait(call_at(server, written), b"hello")
+    (wire,) = written
+    events = {type(event): event for event in client.receive_data(wire)}
+    assert list(events) == [ResponseReceived, DataReceived, TrailersReceived, StreamEnded]
+    assert events[ResponseReceived].headers == [(b":status", b"200"), (b"content-type", b"application/grpc+proto")]
+    assert events[DataReceived].data == b"\0\0\0\0\5hello"
+    assert events[TrailersReceived].headers == [(b"grpc-status", b"0")]
+    assert server.open_inbound_streams == client.open_outbound_streams == 0
+    assert server.outbound_flow_control_window == client.inbound_flow_control_window
+
+
+@pytest.mark.parametrize("obstacle", ["still sending", "reset", "small window", "new table size"])
+def test_other_answers_are_left_to_grpclib(obstacle: str) -> None:
+    (client, server), written = connected(), []
+    if obstacle != "still sending":
+        client.end_stream(1)
+    if obstacle == "reset":
+        client.reset_stream(1)
+    if obstacle == "small window":
+        client.update_settings({SettingCodes.INITIAL_WINDOW_SIZE: 9})
+    if obstacle == "new table size":
+        client.update_settings({SettingCodes.HEADER_TABLE_SIZE: 0})
+    server.receive_data(client.data_to_send())
+    assert not answer_nowait(call_at(server, written), b"hello")
+    assert not written

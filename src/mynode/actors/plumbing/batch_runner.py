@@ -30,7 +30,7 @@ from msgspec import Struct
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.open_session import Interruption, OpenSession, Reason, RunAlone
-from mynode.actors.plumbing.ports import Diverted
+from mynode.actors.plumbing.ports import Diverted, Recipient
 from mynode.actors.plumbing.short_waits import SHARED, Guess, ShortWaits
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.shared.scheduler import Scheduler
@@ -62,7 +62,8 @@ class Slot:
 
     Attributes:
         session: belongs to its task while `alone` is set.
-        task: the inbox of that task.
+        start_task: starts that task, and returns its inbox.
+        task: that inbox, once a statement has gone on alone.
         wake: makes the front look at what the idle session holds.
         alarm: when `wake` is called at the latest. Rather than being cleared for each statement, it rings in vain.
         waiting: its statements that have not begun.
@@ -75,9 +76,10 @@ class Slot:
 
     id: SessionId
     connection: Connection
-    task: Inbox[RunAlone]
+    start_task: Callable[[], Inbox[RunAlone]]
     wake: Callable[[], None]
     session: OpenSession
+    task: Inbox[RunAlone] | None = None
     waiting: deque[StatementRequest] = field(default_factory=deque)
     alarm: float = inf
     newest: int = 0
@@ -231,7 +233,7 @@ class BatchRunner:
 
     def send_replies(self) -> None:
         """Call this before the front waits, or refuses a statement."""
-        diverted: defaultdict[Inbox[Diverted], Diverted] = defaultdict(list)
+        diverted: defaultdict[Recipient, Diverted] = defaultdict(list)
         for connection, replies in self._replies.items():
             if (diversion := connection.diversion) is None:
                 connection.post(replies)
@@ -379,6 +381,8 @@ class BatchRunner:
         self, slot: Slot, request: StatementRequest, steps: Generator[Any, object], effect: object = None
     ) -> None:
         slot.short, slot.alone, slot.pipelined = None, Interruption(), 0
+        if slot.task is None:
+            slot.task = slot.start_task()
         if not slot.task.post(RunAlone(slot.session, request, steps, effect, slot.alone, slot)):
             steps.close()  # The node is being cancelled.
 

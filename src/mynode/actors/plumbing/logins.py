@@ -111,9 +111,9 @@ class Logins:
         self._checking = trio.CapacityLimiter(1)
         self._has_caught_up = False
 
-    async def id_of(self, user: str) -> int:
+    def id_of(self, user: str) -> int:
         """The id of the role that has this name now."""
-        return id_of(await self._sessions.roles(fresh=False), user)
+        return id_of(self._sessions.known_roles(), user)
 
     async def catch_up(self) -> None:
         """Call this before a login that gives access to data. Raises `NoQuorumError`; see above.
@@ -126,10 +126,10 @@ class Logins:
 
     async def _newest_roles(self, patience_s: float = FRESH_ROLES_S) -> Roles:
         with trio.move_on_after(patience_s), suppress(MyNodeError):
-            roles = await self._sessions.roles(fresh=True)
+            roles = await self._sessions.fresh_roles()
             self._has_caught_up = True
             return roles
-        return await self._sessions.roles(fresh=False)
+        return self._sessions.known_roles()
 
     async def admit(self, caller: Caller, name: str | None, *, needs_proof: bool = False) -> str | Verifier:
         """The user's name if the client needs no password; otherwise the verifier for the password.
@@ -139,7 +139,7 @@ class Logins:
 
         Raises `NotProvenError` if the client must say who it is.
         """
-        roles = await self._sessions.roles(fresh=False)
+        roles = self._sessions.known_roles()
         if not needs_proof and self._trusts(caller, roles):
             role = _find(roles, name or caller.certified or SUPERUSER)
             return SUPERUSER if role is None or not role.can_login else role.name
@@ -171,7 +171,7 @@ class Logins:
         """Raise an error unless the client authenticates as a member of the role `mynode_operator`."""
         await self.catch_up()
         user = await self.log_in(caller, name, password, needs_proof=needs_proof)
-        roles = await self._sessions.roles(fresh=False)
+        roles = self._sessions.known_roles()
         role = roles.get(user)
         if role is None or not (role.is_superuser or roles[OPERATOR].id in reached(roles, role)):
             raise InsufficientPrivilegeError(
@@ -183,7 +183,7 @@ class Logins:
 
         Raises `InvalidPasswordError` if the role was dropped or got another password during the login.
         """
-        role = _find(await self._sessions.roles(fresh=False), user)
+        role = _find(self._sessions.known_roles(), user)
         if role is None or role.password != str(proven):
             raise await self.refusal(caller, user)
         return role.name
@@ -193,7 +193,7 @@ class Logins:
         if (left_out := self._throttle.due("password")) is not None:
             log.warning("login failed", user=user[:_LOGGED_CHARS], host=caller.host, **left_out)
         await trio.sleep(FAILURE_S)
-        hint = _how_to_begin(await self._sessions.roles(fresh=False))
+        hint = _how_to_begin(self._sessions.known_roles())
         return InvalidPasswordError(f'password authentication failed for user "{user}"', hint=hint)
 
     def _trusts(self, caller: Caller, roles: Roles) -> bool:

@@ -15,7 +15,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 from msgspec import Meta
 
 from mynode.actors.plumbing.cluster_messages import ClusterMessage
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.room import Room
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
@@ -56,10 +55,17 @@ Diverted: TypeAlias = list[tuple[Any, StatementReply | None]]
 """For each `Diversion.line`, the only reply to its statement, or None if the diversion has ended."""
 
 
+class Recipient(Protocol):
+    """Takes diverted replies, as an `Inbox` does."""
+
+    def post(self, message: Diverted, /) -> object:
+        """Take them without waiting."""
+
+
 class Diversion(Frozen):
     """Where the replies of a connection go instead of its own queue. `line` names it in the messages."""
 
-    inbox: Inbox[Diverted]
+    inbox: Recipient
     line: object
 
 
@@ -124,11 +130,11 @@ class SessionPort(SessionSource, Submitter, Protocol):
     def slots(self) -> SlotClient:
         """The replication slots, for the clients that stream from them."""
 
-    async def roles(self, *, fresh: bool) -> Roles:
-        """All roles by name, as this node knows them. With `fresh`, every acknowledged change is included.
+    def known_roles(self) -> Roles:
+        """All roles by name, as this node knows them."""
 
-        Without a quorum, a `fresh` call waits or raises a `MyNodeError`.
-        """
+    async def fresh_roles(self) -> Roles:
+        """All roles with every acknowledged change. Without a quorum, this waits or raises a `MyNodeError`."""
 
     async def cancel_elsewhere(self, pid: int, secret: int) -> None:
         """Have the other node that has this session cancel its statement, if the secret is right.

@@ -90,9 +90,9 @@ class Entrance:
         """The number of open sessions."""
         return self._session_count.value
 
-    async def roles(self, *, fresh: bool) -> Roles:
-        """See `SessionPort.roles`."""
-        return self._roles_in(await self._access.open_fresh_view() if fresh else self._access.newest_view)
+    async def fresh_roles(self) -> Roles:
+        """See `SessionPort`."""
+        return self._roles_in(await self._access.open_fresh_view())
 
     def known_roles(self) -> Roles:
         """See `Lobby`."""
