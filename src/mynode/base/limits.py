@@ -77,8 +77,10 @@ MAX_UNDO_BYTES: Final = 4 * MAX_TRANSACTION_BYTES
 MAX_SAVEPOINTS: Final = 1_000
 """Open savepoints of a transaction."""
 MAX_SESSION_SETTINGS: Final = 256
+MAX_SESSION_SETTINGS_BYTES: Final = 256 * KIB
+"""Their values together. An application's own setting, such as the claims of a token, can take all of that."""
 MAX_SETTING_BYTES: Final = 1 * KIB
-"""The value of one setting."""
+"""The value of a built-in setting, or a stored default."""
 MAX_PREPARED_BYTES: Final = 3 * MIB // 2
 """The texts and names of a session's prepared statements."""
 MAX_NODE_PREPARED_BYTES: Final = 64 * MIB
@@ -402,7 +404,7 @@ invariant(
     "a frame and one more statement with its session's state fit a message",
 )
 invariant(
-    MAX_PREPARED_BYTES + MAX_SESSION_SETTINGS * (MAX_SETTING_BYTES + 3 * MAX_IDENTIFIER_BYTES)
+    MAX_PREPARED_BYTES + MAX_SESSION_SETTINGS_BYTES + MAX_SESSION_SETTINGS * 3 * MAX_IDENTIFIER_BYTES
     < MAX_SESSION_STATE_BYTES,
     "a session's settings and prepared statements fit its state",
 )

@@ -24,6 +24,7 @@ from mynode.base.limits import (
     MAX_CONNECTIONS,
     MAX_IDENTIFIER_BYTES,
     MAX_SESSION_SETTINGS,
+    MAX_SESSION_SETTINGS_BYTES,
     MAX_SETTING_BYTES,
     MAX_SLOTS,
     MIB,
@@ -164,12 +165,13 @@ class Settings:
     def set(self, name: str, text: str | None, *, local: bool = False, position: int | None = None) -> Settings:
         """A copy with one setting changed. If `text` is None, the setting returns to its default.
 
-        Raises the errors of `read_value`, or `ProgramLimitExceededError` if there are too many settings.
+        Raises the errors of `read_value`, or `ProgramLimitExceededError` if the settings are too many or too long.
         """
         check_not_of_cluster(name)
         if name == "datestyle" and text is not None:
             text = read_date_style(name, text, self.get(name))
-        text = read_value(name, self.initial.get(name) if text is None else text, position)
+        most_bytes = MAX_SETTING_BYTES if name in SETTINGS else MAX_SESSION_SETTINGS_BYTES
+        text = read_value(name, self.initial.get(name) if text is None else text, position, most_bytes)
         if local:
             text = self.defaults.get(name, find_setting(name, position).default) if text is None else text
             return self._with(self.session, {**self.local, name: text}, self.clauses)
@@ -208,6 +210,8 @@ class Settings:
     def _with(self, session: Mapping[str, str], local: Mapping[str, str], clauses: frozenset[str]) -> Settings:
         if len(session) + len(local) > MAX_SESSION_SETTINGS:
             raise ProgramLimitExceededError(f"a session can have at most {MAX_SESSION_SETTINGS} settings")
+        if len("".join((*session.values(), *local.values())).encode()) > MAX_SESSION_SETTINGS_BYTES:
+            raise ProgramLimitExceededError(f"the settings have more than {MAX_SESSION_SETTINGS_BYTES:,} bytes")
         return Settings(session, local, self.initial, self.defaults, self.channels, clauses)
 
 
@@ -366,7 +370,9 @@ def check_not_of_cluster(name: str) -> None:
         raise CannotChangeSettingError(f'parameter "{name}" cannot be changed now', hint="Use ALTER SYSTEM.")
 
 
-def read_value(name: str, text: str | None, position: int | None = None) -> str | None:
+def read_value(
+    name: str, text: str | None, position: int | None = None, most_bytes: int = MAX_SETTING_BYTES
+) -> str | None:
     """The text that SHOW returns after a SET to this text. None, for the default, stays None.
 
     Raises:
@@ -380,8 +386,8 @@ def read_value(name: str, text: str | None, position: int | None = None) -> str 
         raise CannotChangeSettingError(f'parameter "{name}" cannot be changed', position=position, hint=hint)
     if text is None:
         return None
-    if len(text) > MAX_SETTING_BYTES or len(text.encode()) > MAX_SETTING_BYTES:
-        raise ProgramLimitExceededError(f'the value of "{name}" has more than {MAX_SETTING_BYTES:,} bytes')
+    if len(text) > most_bytes or len(text.encode()) > most_bytes:
+        raise ProgramLimitExceededError(f'the value of "{name}" has more than {most_bytes:,} bytes')
     return setting.read(name, text)
 
 

@@ -8,7 +8,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.errors import NodeBusyError, ProtocolViolationError, QueryMemoryError
-from mynode.base.limits import MAX_PREPARED_BYTES, MAX_SESSION_SETTINGS, MAX_SETTING_BYTES
+from mynode.base.limits import MAX_PREPARED_BYTES, MAX_SESSION_SETTINGS, MAX_SESSION_SETTINGS_BYTES, MAX_SETTING_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.session.data import SessionRegistry
 from mynode.session.settings import Settings
@@ -63,7 +63,11 @@ def test_it_is_bounded() -> None:
         state.with_prepared("b", "x" * 100)
     settings = Settings()
     with pytest.raises(ProgramLimitExceededError):
-        settings.set("a.b", "x" * (MAX_SETTING_BYTES + 1), local=False, position=1)
+        settings.set("search_path", "x" * (MAX_SETTING_BYTES + 1), local=False, position=1)
+    full = settings.set("request.jwt.claims", "é" * (MAX_SESSION_SETTINGS_BYTES // 2))
+    assert decode_state(SessionState(full).encoded()).settings == full
+    with pytest.raises(ProgramLimitExceededError):
+        full.set("a.b", "x", local=True)
     for number in range(MAX_SESSION_SETTINGS):
         settings = settings.set(f"a.b{number}", "x", local=False, position=1)
     with pytest.raises(ProgramLimitExceededError):
