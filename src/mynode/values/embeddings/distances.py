@@ -55,9 +55,13 @@ class DenseRows(Frozen):
         step = _BLOCK_BYTES // numbers.nbytes
         sums, room, ones = np.empty(len(matrix), np.float32), np.empty_like(matrix[:step]), np.ones_like(numbers)
         for start in range(0, len(matrix), step):
-            block = matrix[start : start + step]
-            block = np.subtract(block, numbers, out=room[: len(block)])
-            np.vecdot(*((block, block) if power == 2 else (np.abs(block, out=block), ones)), out=sums[start:][:step])
+            rows: Array = matrix[start : start + step]
+            block: Array = room[: len(rows)]
+            part: Array = sums[start : start + step]
+            np.subtract(rows, numbers, out=block)
+            if power == 1:
+                np.abs(block, out=block)
+            np.vecdot(block, block if power == 2 else ones, out=part)
         return sums
 
 
@@ -127,9 +131,11 @@ def matrix_of(values: Sequence[DenseEmbedding | None], kind: type[DenseEmbedding
 
 def _cosine(rows: Rows, other: Embedding) -> Array:
     """NaN if one of the two has only zeros."""
-    lengths = np.sqrt(rows.squares().astype(np.float64) * _rows_of(other).squares())
-    found: Array = 1.0 - np.minimum(np.maximum(rows.products(other) / lengths, -1.0), 1.0)
-    return found
+    squares: Array = rows.squares().astype(np.float64) * _rows_of(other).squares()
+    cosines: Array = rows.products(other) / np.sqrt(squares)
+    cosines = np.maximum(cosines, -1.0)
+    cosines = np.minimum(cosines, 1.0)
+    return 1.0 - cosines
 
 
 L1: Final = Distance(lambda rows, other: rows.differences(other, 1))

@@ -97,7 +97,8 @@ def quotient(left: Numbers, right: Numbers) -> Numbers | None:
     weight, first = _first_groups(dividends, left.scale)
     own_weight, own_first = _first_groups(divisors, right.scale)
     wanted = SIGNIFICANT_DIGITS - GROUP_DIGITS * (weight - own_weight - (first <= own_first))
-    scales = np.maximum(wanted, np.maximum(left.shown_scales, right.shown_scales))
+    shown = np.maximum(left.shown_scales, right.shown_scales)
+    scales = np.maximum(wanted, shown)
     if (scale := int(scales.max())) > MOST_SCALE or left.most * 10 ** (scale + right.scale) >= LONG_LIMIT:
         return None
     shifts = scales + (right.scale - left.scale)

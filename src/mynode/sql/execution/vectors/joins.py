@@ -100,8 +100,10 @@ class _Table:
             pause_if_due()
             stop = min(start + BATCH_ROWS, int(ends[-1]))
             low, high = np.searchsorted(ends, (start, stop - 1), "right") + np.array((0, 1))
-            begins = ends[low:high] - counts[low:high]
-            inside = np.minimum(ends[low:high], stop) - np.maximum(begins, start)
+            begins: Ordinals = ends[low:high] - counts[low:high]
+            stops: Ordinals = np.minimum(ends[low:high], stop)
+            starts: Ordinals = np.maximum(begins, start)
+            inside: Ordinals = stops - starts
             ordinals = np.arange(start + first, stop + first) - np.repeat(begins, inside)
             yield np.repeat(rows[low:high], inside), self.partners(np.repeat(numbers[low:high], inside), ordinals)
 

@@ -76,7 +76,9 @@ def _hashes_of_decimals(numbers: Numbers) -> Array:
     prime = sys.hash_info.modulus
     factor = pow(10, -numbers.scale, prime)
     parts = [(abs(part.astype(object)) * factor % prime).astype(np.int64) for part in portions(numbers.data)]
-    found: Array = np.concatenate(parts) * np.where(numbers.data < 0, -1, 1)
+    magnitudes: Array = np.concatenate(parts)
+    signs: Array = np.where(numbers.data < 0, -1, 1)
+    found: Array = magnitudes * signs
     return np.where(found == -1, -2, found)
 
 
