@@ -12,7 +12,6 @@ from functools import partial
 from itertools import chain, zip_longest
 from typing import Final
 
-from mynode.base.caches import cached
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.text_cache import text_cache
 from mynode.sql.execution.context import ExecutionContext
@@ -89,7 +88,7 @@ def _trigrams(text: str) -> frozenset[str]:
     return frozenset(trigram for word in _words(text) for trigram in of_padded(word))
 
 
-@cached(60)
+@text_cache(entries=4_096, chars=24_000)
 def _of_word(word: str) -> tuple[str, ...]:
     return tuple(of_padded(f"  {word} "))
 

@@ -41,7 +41,7 @@ def _kept(lexize: Lexize, token: str) -> str | None:
 def _analyzed(lexizers: Mapping[int, Lexize], found: Iterable[tuple[Kind, str]]) -> Iterator[Analyzed]:
     for kind, token in found:
         lexize = lexizers.get(kind)
-        if len(token) <= LONGEST_PLAIN:
+        if len(token) <= LONGEST_PLAIN and token.isalpha():  # Numbers, hashes and addresses mostly come only once.
             yield kind, token, lexize and _kept(lexize, token)
         elif len(token.encode()) <= MAX_LEXEME_BYTES:
             yield kind, token, lexize and lexize(token)
