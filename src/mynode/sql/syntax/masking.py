@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections.abc import Iterator, Sequence
-from itertools import pairwise, takewhile
+from itertools import compress, pairwise, takewhile
 from typing import Final
 
 from mynode.base.limits import LONG_TEXT_CHARS
@@ -43,23 +43,25 @@ def _of_tokens(text: str) -> str:
         tokens = []
     if not tokens:
         return "".join(_FIRST_WORD.findall(text))
-    number = max((int(token.value or 0) for token in tokens if token.symbol == PARAMETER), default=0)
+    symbols, _, values, _ = zip(*tokens, strict=True)
+    number = max([int(each or 0) for each in compress(values, map(PARAMETER.__eq__, symbols))], default=0)
     pieces: list[str] = []
     end, before_slots = 1, ("(", ",", "=", "THEN", "then") if may_have_slots(text.lower()) else ()
-    value = _start_of_setting(tokens)
-    for token in tokens:
-        is_word = bool(pieces) and pieces[-1] in before_slots and token.text.lower() in WORDS
-        if pieces and token.position > end:
+    setting = _start_of_setting(tokens) if "SET" in symbols else None
+    start_of_setting = setting and setting.position
+    for symbol, written, value, position in tokens:
+        is_word = before_slots and pieces and pieces[-1] in before_slots and written.lower() in WORDS
+        if position > end and pieces:
             pieces.append(" ")
-        if token is value:
+        if position == start_of_setting:
             return "".join(pieces) + f"${number + 1}"
-        end = token.position + len(token.text)
-        if token.symbol in _LITERALS or token.text == "?" or is_word:
+        end = position + len(written)
+        if symbol in _LITERALS or written == "?" or is_word:
             number += 1
             pieces.append(f"${number}")
         else:
-            pieces.append(token.text)
-            if token.value in _BEFORE_SECRETS and _is_about(tokens, _BEFORE_SECRETS[token.value]):
+            pieces.append(written)
+            if value in _BEFORE_SECRETS and _is_about(tokens, _BEFORE_SECRETS[value]):
                 return "".join(pieces) + " …"  # A misquoted password would not be recognized as a literal.
     return "".join(pieces).strip().rstrip(";")
 

@@ -2,7 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
+from itertools import chain
 from typing import Final
 
 from mynode.base.pausing import with_pauses
@@ -13,7 +14,14 @@ TYPES_OF_TIMES: Final = "date", "time", "timestamp", "timestamptz", "interval"
 _COMPARISONS: Final = frozenset(("=", "<>", "<", "<=", ">", ">="))
 _LITERALS: Final = (ast.IntegerLiteral, ast.DecimalLiteral, ast.StringLiteral)
 _MANY_ITEMS: Final = 8
-_WITHOUT_VALUES: Final = frozenset((tuple, ast.ColumnReference, ast.TableName, ast.TypeName, *_LITERALS))
+_WITH_COLUMN: Final = frozenset((ast.Binary, ast.InList, ast.Between, ast.Insert, ast.Assignment))
+_WITH_ITEMS: Final = frozenset((ast.InList, ast.ArrayValue, ast.Logical, ast.Values, ast.Case))
+_WITH_WHOLE: Final = _WITH_COLUMN | {ast.IsDistinct}
+_WITH_NESTED: Final = frozenset((
+    ast.Binary, ast.FunctionCall, ast.ArrayValue, ast.Like, ast.SimilarTo, ast.ArrayComparison, ast.Case, ast.Between,
+    ast.InList, ast.IsNull, ast.SelectExpression, ast.Values, ast.Query,
+))  # fmt: skip
+"""The kinds of nodes for which the functions below can find anything. A `match` is slow to reject the others."""
 
 
 def replaceable_literals(nodes: list[object]) -> tuple[set[int], set[int]]:
@@ -37,12 +45,10 @@ def replaceable_literals(nodes: list[object]) -> tuple[set[int], set[int]]:
 
 def values_of_columns(nodes: list[object]) -> set[int]:
     """The positions of the literals that are compared with a column, or written into one row."""
-    return _of_literals(_without_cast(value) for node in filter(_has_column, nodes) for value in whole_values(node))
+    return _of_values(filter(_has_column, _among(nodes, _WITH_COLUMN)), whole_values)
 
 
 def _has_column(node: object) -> bool:
-    if type(node) is tuple:
-        return False
     match node:
         case ast.Binary(left=operand) | ast.InList(operand) | ast.Between(operand):
             return isinstance(operand, ast.ColumnReference)
@@ -53,7 +59,7 @@ def _has_column(node: object) -> bool:
 
 def long_lists(nodes: list[object]) -> Iterator[tuple[int, int, int]]:
     """The positions of the first and the last literal of each long list, and its number of items."""
-    for items in map(_items, _branches(nodes)):
+    for items in map(_items, _among(nodes, _WITH_ITEMS)):
         if len(items) >= _MANY_ITEMS and (ends := _of_literals(nodes_in((items[0], items[-1])))):
             yield min(ends), max(ends), len(items)
 
@@ -69,8 +75,8 @@ def _items(node: object) -> Sequence[object]:
     return ()
 
 
-def _branches(nodes: list[object]) -> Iterable[object]:
-    return with_pauses([node for node in nodes if type(node) not in _WITHOUT_VALUES])
+def _among(nodes: list[object], kinds: Container[type]) -> Iterable[object]:
+    return with_pauses([node for node in nodes if type(node) in kinds])
 
 
 def _in_parts(parts: list[object]) -> set[int]:
@@ -78,9 +84,12 @@ def _in_parts(parts: list[object]) -> set[int]:
 
 
 def _positions(nodes: list[object]) -> tuple[set[int], set[int]]:
-    whole = (_without_cast(value) for node in _branches(nodes) for value in whole_values(node))
-    nested = (_without_cast(value) for node in _branches(nodes) for value in _nested_values(node))
-    return _of_literals(whole), _of_literals(nested)
+    return _of_values(_among(nodes, _WITH_WHOLE), whole_values), _of_values(_among(nodes, _WITH_NESTED), _nested_values)
+
+
+def _of_values(nodes: Iterable[object], values_of: Callable[[object], Iterable[object]]) -> set[int]:
+    values = chain.from_iterable(map(values_of, nodes))
+    return _of_literals([_without_cast(value) if type(value) is ast.Cast else value for value in values])
 
 
 def _of_literals(values: Iterable[object]) -> set[int]:
@@ -126,8 +135,10 @@ def whole_values(node: object) -> Iterable[object]:
 
 def _nested_values(node: object) -> Iterable[object]:
     match node:
-        case ast.Binary(operator, left, right) if operator.value not in _COMPARISONS:
-            return left, right
+        case ast.SelectExpression():
+            return (node.expression,)
+        case ast.Binary(operator, left, right):
+            return () if operator.value in _COMPARISONS else (left, right)
         case ast.FunctionCall(arguments=values) | ast.ArrayValue(elements=values):
             return values
         case ast.Like(left, right) | ast.SimilarTo(left, right) | ast.ArrayComparison(left=left, array=right):
@@ -137,7 +148,7 @@ def _nested_values(node: object) -> Iterable[object]:
             return *compared, *[each.result for each in branches], otherwise
         case ast.Between(value) | ast.InList(value):  # A string without a type gets one for each comparison.
             return () if isinstance(value, ast.StringLiteral) else (value,)
-        case ast.IsNull(value) | ast.SelectExpression(expression=value):
+        case ast.IsNull(value):
             return (value,)
         case ast.Values(rows=rows):
             return [value for row in rows for value in row]

@@ -20,9 +20,10 @@ from __future__ import annotations
 
 import re
 import unicodedata
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from functools import lru_cache
-from itertools import pairwise
+from itertools import accumulate, chain, pairwise, repeat
+from operator import add
 from typing import Final, NamedTuple
 
 from sqlparse import tokens as kinds
@@ -158,6 +159,8 @@ def _make_lexer() -> Lexer:
 
 _LEXER: Final = _make_lexer()
 _WINDOW: Final = 128 * 1024
+_ONE_RUN_CHARS: Final = 2_048
+"""Most statements are one run of `_COMMON` tokens. Up to this length, they need no lexer."""
 
 
 # --- tokens ---------------------------------------------------------------------------------------------------------
@@ -168,28 +171,40 @@ def tokenize(text: str, start: int = 0) -> Iterator[Token]:
 
     `start` is the offset of the first token.
 
-    This is a generator: it raises an error only when all tokens before it have been taken.
+    It is lazy: it raises an error only when all tokens before it have been taken.
 
     Raises:
         UnterminatedError, SqlSyntaxError, FeatureNotSupportedError: with the position.
     """
+    return chain.from_iterable(_runs(text, start))
+
+
+def _runs(text: str, start: int) -> Iterator[Iterable[Token]]:
+    """The tokens of each step of the lexer. No Python code runs for the single tokens of a run."""
     _refuse_bad_characters(text)
     position = start + 1
+    if not start and len(text) <= _ONE_RUN_CHARS and sum(map(len, whole := _COMMON.findall(text))) == len(text):
+        pause_if_due()
+        yield _tokens_of(whole, position)
+        yield (Token(END, "", "", len(text) + 1),)
+        return
     blanked = _blank_block_comments(text)
     seen = _for_lexer(blanked) if len(text) <= _WINDOW else blanked
     for kind, part in _LEXER.get_tokens(seen[start:]) if len(text) <= _WINDOW else _in_windows(blanked, start):
         pause_if_due()
         written = part if seen is blanked else blanked[position - 1 : position - 1 + len(part)]
         if kind is _RUN_KIND:
-            for common in _COMMON.findall(written):
-                yield tuple.__new__(Token, (*_common_token(common), position))
-                position += len(common)
-            continue
-        if kind is not _SPACE_KIND and kind is not _COMMENT_KIND:
-            yield _rarer_token(kind, text, written, position)
+            yield _tokens_of(_COMMON.findall(written), position)
+        elif kind is not _SPACE_KIND and kind is not _COMMENT_KIND:
+            yield (_rarer_token(kind, text, written, position),)
         position += len(written)
     invariant(position == len(text) + 1, "sqlparse's lexer yields every character")
-    yield Token(END, "", "", position)
+    yield (Token(END, "", "", position),)
+
+
+def _tokens_of(run: list[str], position: int) -> Iterator[Token]:
+    positions = accumulate(map(len, run), initial=position)
+    return map(tuple.__new__, repeat(Token), map(add, map(_common_token, run), zip(positions)))
 
 
 def _for_lexer(text: str) -> str:
