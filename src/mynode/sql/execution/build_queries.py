@@ -7,10 +7,10 @@ functions over batches (see `compiler`).
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
-from functools import cache
 from typing import Final, assert_never
 
 from mynode.base.invariant import unreachable
+from mynode.base.once import once
 from mynode.base.pausing import with_pauses
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
@@ -207,7 +207,7 @@ class QueryBuilder:
 
 def _on_first_run(build: Callable[[], Batches]) -> Batches:
     """So a statement that is only prepared does not load numpy."""
-    built = cache(build)
+    built = once(build)
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
         return built()(context)
@@ -246,7 +246,7 @@ def _aggregate(node: physical.Aggregate, source: Batches) -> Batches:
         for each in ((own_keys, *node.more_keys) if own_keys else ())
     ]
     spills_to = node.spills_to
-    by_sorting = None if spills_to is None else cache(lambda: vectors.aggregating_rows(node, spills_to()))
+    by_sorting = None if spills_to is None else once(lambda: vectors.aggregating_rows(node, spills_to()))
     steps = [_aggregate_step(call, columns) for call in calls]
     return grouping.grouped(source, keys, steps, _groups_without_rows(own_keys, node.more_keys), by_sorting)
 

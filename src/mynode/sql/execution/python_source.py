@@ -17,7 +17,7 @@ from __future__ import annotations
 import marshal
 import math
 from collections import defaultdict
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import replace
 from itertools import count
@@ -155,10 +155,9 @@ class PythonSource:
         self._memoizes = memoizes
         self.ordinals = {column.id: ordinal for ordinal, column in enumerate(columns)}
         self.width = len(columns)
-        self._names = {column.id: f"r[{ordinal}]" for ordinal, column in enumerate(columns)}
-        self._names.update((column.id, f"o[{ordinal}]") for ordinal, column in enumerate(partners))
+        self._of_partner = {column.id: ordinal for ordinal, column in enumerate(partners)}
         self._rows = (*(("r",) if columns else ()), *(("o",) if partners else ()))
-        self._globals = dict(_GLOBALS)
+        self._globals: dict[str, Any] = {}
         self._numbers = count(1)
         self._depth = self._conditions = 0
         self._takes_long = False
@@ -171,9 +170,10 @@ class PythonSource:
 
     def is_identity(self, values: Sequence[Expression]) -> bool:
         """Whether the values are exactly the columns of the rows, in their order."""
-        columns = [value.column for value in values if isinstance(value, ColumnValue)]
-        ordinals = [self.ordinals[column.id] for column in columns]
-        return len(values) == self.width and ordinals == list(range(self.width))
+        if len(values) != self.width:
+            return False
+        ordinals = [self.ordinals[value.column.id] for value in values if isinstance(value, ColumnValue)]
+        return ordinals == list(range(self.width))
 
     # --- values -------------------------------------------------------------------------------------------------------
 
@@ -188,7 +188,13 @@ class PythonSource:
         """Source of a row with these values."""
         if self._rows == ("r",) and self.is_identity(values):
             return "r"
-        return f"({self.listed([self.value(value).text for value in values])})"
+        texts = [self._column(each.column) if type(each) is ColumnValue else self.value(each).text for each in values]
+        return f"({self.listed(texts)})"
+
+    def _column(self, column: PlanColumn) -> str:
+        if column.id in self._of_partner:
+            return f"o[{self._of_partner[column.id]}]"
+        return f"r[{self.ordinals[column.id]}]"
 
     def listed(self, texts: Sequence[str]) -> str:
         """The items of a tuple or list. Many items are split into functions: `*f1(r, p, c), *f2(r, p, c), `."""
@@ -218,7 +224,7 @@ class PythonSource:
             case Constant():
                 return self._constant(expression.value)
             case ColumnValue():
-                return _Code(self._names[expression.column.id], expression.column.nullable, simple=True)
+                return _Code(self._column(expression.column), expression.column.nullable, simple=True)
             case OuterValue():
                 return _Code(f"c.outer[{expression.column.id}]", expression.column.nullable, simple=True)
             case ParameterValue():
@@ -288,7 +294,8 @@ class PythonSource:
             source = PythonSource()
             code = source.value(call)
             compute = source.function(f"def f(c):\n p = c.parameters\n return {code.text}")
-            return _Code(self._once(compute, lambda c: c.memoize(compute, compute(c))), code.nullable)
+            key = object()  # Other plans, with other parameters, can have the same function.
+            return _Code(self._once(key, lambda c: c.memoize(key, compute(c))), code.nullable)
         code = self._computed_call(call)
         may_keep = self._memoizes and self._rows and "c.outer[" in code.text and len(self._per_batch) < _FEW_ITEMS
         if may_keep and is_same_for_all_rows(call, in_condition=False, for_outer_row=True):
@@ -545,18 +552,31 @@ class PythonSource:
     def function(self, source: str, name: str = "f") -> Callable[..., Any]:
         """Compile source that defines a function with this name. Returns the function.
 
-        It gets globals of its own, and is not among them. In such a cycle, it would outlive its plan.
+        All plans share a short function that uses none of their values.
         """
         if len(source) > MAX_COMPILED_CHARS:
             raise StatementTooComplexError("an expression of the statement is too large")
         if unset := [each for each in self._per_batch if f"({each} if" in source]:
             source = source.replace("\n", f"\n {' = '.join(unset)} = no_branch\n", 1)
         pause_if_due()
-        code = marshal.loads(_kept_code(source)) if len(source) <= _SHORT_CHARS else _code(source)
-        own = {used: self._globals[used] for used in _names_in(code) if used in self._globals}
-        exec(code, own)
-        compiled: Callable[..., Any] = own.pop(name)
-        return compiled
+        if len(source) > _SHORT_CHARS:
+            return _defined(_code(source), name, self._globals)
+        if not self._globals:
+            return _shared_function(source, name)
+        return _defined(marshal.loads(_kept_code(source)), name, self._globals)
+
+
+def _defined(code: CodeType, name: str, values: Mapping[str, Any]) -> Callable[..., Any]:
+    """The function gets globals of its own, and is not among them. In such a cycle, it would outlive its plan."""
+    own = {used: known[used] for used in _names_in(code) for known in (_GLOBALS, values) if used in known}
+    exec(code, own)
+    compiled: Callable[..., Any] = own.pop(name)
+    return compiled
+
+
+@cached(12)
+def _shared_function(source: str, name: str) -> Callable[..., Any]:
+    return _defined(_code(source), name, {})
 
 
 def _code(source: str) -> CodeType:
@@ -565,7 +585,7 @@ def _code(source: str) -> CodeType:
 
 @cached(4, len)
 def _kept_code(source: str) -> bytes:
-    """Many plans need the same short functions. Each gets a copy, because Python adapts code to its globals."""
+    """Each plan gets a copy of this code, because Python adapts code to its globals."""
     return marshal.dumps(_code(source))
 
 
