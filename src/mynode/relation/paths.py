@@ -14,7 +14,7 @@ from typing import Final, NamedTuple, TypeAlias, cast
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import invariant
 from mynode.relation.keys import ABOVE, index_prefix, row_prefix
-from mynode.relation.schema import EXPRESSION, Index, KeyColumn, Table
+from mynode.relation.schema import EXPRESSION, Index, KeyColumn, Table, once_for_table
 from mynode.values.key_codec import (
     INTEGER_OFFSET,
     INTEGER_TAG,
@@ -125,6 +125,7 @@ def check_deleted(transaction: Transaction, keys: Iterable[bytes]) -> None:
     invariant(all(map(transaction.writes.find, keys)), "an entry of an index refers to a row")
 
 
+@once_for_table
 def primary_path(table: Table) -> AccessPath | None:
     """The path of the primary key, if there is one."""
     primary_key = table.primary_key
@@ -139,6 +140,7 @@ def address_path(table: Table) -> AccessPath:
     return AccessPath("ctid", table.id, None, (ADDRESS,), True, row_prefix(table.id))
 
 
+@once_for_table
 def access_paths(table: Table) -> tuple[AccessPath, ...]:
     """The paths on plain columns that cover all rows: first the primary key, then the ready indexes."""
     primary = primary_path(table)

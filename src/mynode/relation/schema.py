@@ -8,7 +8,8 @@ from __future__ import annotations
 
 from collections.abc import Callable, Container, Iterator
 from enum import Enum
-from typing import ClassVar, Final
+from functools import cached_property, wraps
+from typing import Any, ClassVar, Final
 
 from mynode.base.frozen import Frozen, replace
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
@@ -434,7 +435,7 @@ class Published(Frozen):
     condition: str | None = None
 
 
-class Table(Frozen):
+class Table(Frozen, dict=True):
     """A table. If it has no primary key, its rows have a row id instead, which statements cannot see.
 
     Attributes:
@@ -530,7 +531,12 @@ class Table(Frozen):
         )
         return replace(self, query=self.query and change(self.query), policies=policies)
 
-    @property
+    @cached_property
+    def derived(self) -> dict[object, Any]:
+        """What other modules have computed from this definition alone, by keys of their own."""
+        return {}
+
+    @cached_property
     def key(self) -> RelationKey:
         """The table's key in the catalog."""
         return relation_key(self.schema, self.name)
@@ -823,3 +829,16 @@ def new_table(name: str, columns: tuple[Column, ...], primary_key: PrimaryKey | 
     """A draft of a table for `catalog.create_table`. Each column's slot is its ordinal."""
     slots = len(columns)
     return Table(NO_ID, name, columns, primary_key, slots=slots, shortest_record=slots, schema=schema)
+
+
+def once_for_table[T](compute: Callable[[Table], T]) -> Callable[[Table], T]:
+    """Keeps the result with the table, so that all statements share it. It must not refer to the table."""
+
+    @wraps(compute)
+    def get(table: Table) -> T:
+        if compute not in (derived := table.derived):
+            derived[compute] = compute(table)
+        found: T = derived[compute]
+        return found
+
+    return get

@@ -175,7 +175,10 @@ def plan_statement(
         # `set_config` can change the role or the search path with which a body must be bound.
         if any(routine.language == "sql" for routine, _ in calls) and "set_config" not in parsed.text.lower():
             bound, inlined, gone = routines.inline(bound, tables, planner.ids)
-        bound = rewrite_plan(bound, note_computed_paths)  # It binds the expressions of indexes.
+        indexes = [index for table in tables.used.values() for index in table.indexes]
+        has_expressions = any(index.expressions for index in indexes)
+        if has_expressions or any(index.is_inverted for index in indexes):
+            bound = rewrite_plan(bound, note_computed_paths)  # It binds the expressions of indexes.
         knowledge = knowledge_of(tables.used.values(), source, counts_rows=counts_rows)
         node = _optimized(bound, tables, knowledge, without_rule)
         text = " ".join((parsed.text, *(routine.code for routine in inlined)))  # for a quick look at its words
@@ -236,7 +239,6 @@ def plan_statement(
     views = tuple((table_record_key(view.key, database), encode_view(view)) for view in tables.used_views.values())
     assumptions = Assumptions(knowledge.rows if knowledge.is_used else (), source)
     used = tuple(builder.tables.values())
-    has_expressions = any(index.expressions for table in tables.used.values() for index in table.indexes)
     needs_literals = parameters.needs_literals or (has_expressions and depends_on_literals(node))
     _need_schemas_of_types(parsed, tables, searched)
     needs = Needs(tuple(tables.needs.values()))

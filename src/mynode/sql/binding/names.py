@@ -360,7 +360,8 @@ class TableNames:
 
 def mentions_ctid(text: str) -> bool:
     """Whether the text has the word `ctid` or `xmin`. Names such as `"productId"` do not count."""
-    return _CTID.search(text.lower()) is not None
+    lowered = text.lower()
+    return ("ctid" in lowered or "xmin" in lowered) and _CTID.search(lowered) is not None
 
 
 def shown(key: RelationKey, path: SearchPath | None = None) -> str:

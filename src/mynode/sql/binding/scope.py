@@ -12,11 +12,13 @@ from dataclasses import replace
 from itertools import count
 from typing import Final
 
+from msgspec import structs
+
 from mynode.base.frozen import Frozen
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import AmbiguousAliasError, AmbiguousColumnError, UndefinedColumnError, UndefinedTableError
 from mynode.relation.names import RelationKey, name_of
-from mynode.relation.schema import NO_ID, Table, View
+from mynode.relation.schema import NO_ID, Table, View, once_for_table
 from mynode.sql.binding.repetitions import Repetitions
 from mynode.sql.binding.whole_types import whole_of
 from mynode.sql.plan.expressions import PlanColumn
@@ -67,18 +69,8 @@ class ColumnIds:
 
     def of_table(self, table: Table, alias: str) -> tuple[PlanColumn, ...]:
         """A new column for each column of the table, in the same order."""
-        oid = table.oid if table.id != NO_ID and table.query is None else None
-        return tuple(
-            self.column(
-                column.name,
-                column.type.base,
-                nullable=not column.not_null or column.is_virtual,
-                source=alias,
-                declared=whole_of(column.type, column.domain),
-                origin=NO_ORIGIN if oid is None else (oid, number),
-            )
-            for number, column in enumerate(table.columns, 1)
-        )
+        pause_if_due()
+        return tuple([structs.replace(each, id=next(self._next), source=alias) for each in _columns_of(table)])
 
     def of_new_row(self, table: Table) -> tuple[PlanColumn, ...]:
         """Like `of_table`, for a row whose NOT NULL constraints may not have been checked yet."""
@@ -88,6 +80,23 @@ class ColumnIds:
             )
             for each in table.columns
         )
+
+
+@once_for_table
+def _columns_of(table: Table) -> tuple[PlanColumn, ...]:
+    """The columns without ids and without an alias."""
+    oid = table.oid if table.id != NO_ID and table.query is None else None
+    return tuple(
+        PlanColumn(
+            0,
+            column.name,
+            column.type.base,
+            nullable=not column.not_null or column.is_virtual,
+            declared=whole_of(column.type, column.domain),
+            origin=NO_ORIGIN if oid is None else (oid, number),
+        )
+        for number, column in enumerate(with_pauses(table.columns), 1)
+    )
 
 
 class Reads(Frozen):

@@ -91,8 +91,9 @@ def origin(value: Expression, nodes: Iterable[plan.QueryNode]) -> tuple[plan.Sca
     column, waiting = value.column, list(nodes)
     while waiting:
         match node := waiting.pop():
-            case plan.Scan() if column in node.table_columns:
-                return node, node.table_columns.index(column)
+            case plan.Scan():
+                if column.id in (ids := [each.id for each in node.table_columns]):
+                    return node, ids.index(column.id)
             case plan.Project() if column in node.columns:
                 return origin(node.values[node.columns.index(column)], (node.input,))
             case plan.Filter() | plan.Sort() | plan.Limit() | plan.Distinct() | plan.Apply() | plan.Windowed():

@@ -250,11 +250,8 @@ def outer_columns(node: plan.QueryNode) -> set[PlanColumn]:
     outer = outer_columns_of(
         [value for each in below for value in expressions(each) if value.contains & Contains.OUTER_COLUMN]
     )
-    for each in below:
-        if not outer:
-            break
-        outer.difference_update(_new_columns(each))
-    return outer
+    own = {column.id for each in below for column in _new_columns(each)} if outer else ()
+    return {column for column in outer if column.id not in own}
 
 
 def is_repeated(node: plan.QueryNode) -> bool:

@@ -37,7 +37,7 @@ from mynode.sql.optimizer.paths.relations import Relation, Relations
 from mynode.sql.optimizer.paths.steps import Step
 from mynode.sql.optimizer.paths.tables import SystemTable, Table
 from mynode.sql.optimizer.rewriting import rewrite_query
-from mynode.sql.plan.expressions import ColumnValue, OuterValue, PlanColumn, walk
+from mynode.sql.plan.expressions import Expression, PlanColumn, columns_of, outer_columns_of
 from mynode.sql.plan.parts import below_filter, expressions, filter_conditions, inputs, nodes
 lazy from mynode.sql.optimizer.paths.joins import join_relation
 
@@ -111,15 +111,14 @@ class Search(Relations):
     @cached_property
     @override
     def used(self) -> Set[PlanColumn]:
-        found = set(self._top.columns)
+        found, values = set(self._top.columns), list[Expression]()
         for node in nodes(self._top):
-            parts = (part for value in expressions(node) for part in walk(value))
-            found.update(part.column for part in parts if isinstance(part, (ColumnValue, OuterValue)))
+            values += expressions(node)
             if isinstance(node, (plan.SetOperation, plan.Recursion, plan.Distinct)):
                 found.update(column for each in inputs(node) for column in each.columns)
             elif isinstance(node, (plan.Apply, plan.InitPlan, plan.With)):
                 found.update(inputs(node)[1].columns)
-        return found
+        return found.union(columns_of(values), outer_columns_of(values))
 
 
 def _without_limit(rows: plan.QueryNode) -> plan.QueryNode:

@@ -14,11 +14,11 @@ from __future__ import annotations
 
 from collections import Counter
 from collections.abc import Iterator
-from dataclasses import replace
 from functools import partial, reduce
 from itertools import takewhile
 from typing import override
 
+from mynode.base.frozen import replace
 from mynode.sql import plan
 from mynode.sql.optimizer.normalize.push_down_filters import filtered
 from mynode.sql.optimizer.paths.goals import ALL_ROWS, ONE, Cut, Firsts, Goal, Order
