@@ -32,6 +32,8 @@ from mynode.base.invariant import invariant
 
 TURN_S: Final = 0.002
 """How long work runs before it pauses."""
+_LONG_TURN_S: Final = 0.008
+"""A batch of short statements holds up the event loop for about as long."""
 _FEW_ITEMS: Final = 4
 MOST_AT_ONCE: Final = 16
 _SORTED_AT_ONCE: Final = 8_192
@@ -47,16 +49,17 @@ class _Clock:
 
     Attributes:
         now: returns the time.
-        turn: the length of a turn.
+        turn, long_turn: the length of a turn, and of a prolonged one.
         due: no turn ends before this time, so most calls of `pause_if_due` only compare it. (If several threads take
             turns, a turn may last twice as long.)
     """
 
-    __slots__ = ("due", "now", "turn")
+    __slots__ = ("due", "long_turn", "now", "turn")
 
     def __init__(self) -> None:
         self.now: Callable[[], float] = perf_counter
         self.turn: float = TURN_S
+        self.long_turn: float = _LONG_TURN_S
         self.due: float = 0
 
 
@@ -90,6 +93,17 @@ def _look_closer() -> None:
         worker.pause_if_due()
     else:
         _clock.due = _clock.now() + _clock.turn  # later turns end after this time, and the next calls are fast
+
+
+def prolong_turn() -> None:
+    """Let this turn last `_LONG_TURN_S`. A further call in the same turn does nothing.
+
+    For work that a short statement does only once, such as planning. Pausing it would make the statement a long one,
+    which takes a tenth longer.
+    """
+    worker = getcurrent()
+    if isinstance(worker, _Worker):
+        worker.due = worker.began + _clock.long_turn
 
 
 class TooLongError(MyNodeError):
@@ -262,7 +276,7 @@ class _Worker(greenlet):
     Invariant: it either works for one call of `paced`, or is idle in `_idle.workers`, or is garbage.
 
     Attributes:
-        due: when its turn ends.
+        began, due: when its turn began, and when it ends.
         result: what the last generator returned.
         error: what the last generator raised instead.
         loans: see `borrowed`.
@@ -270,6 +284,7 @@ class _Worker(greenlet):
         pauses_left: given in `without_waits`.
     """
 
+    began: float
     due: float
     result: Any = None
     error: BaseException | None = None
@@ -279,8 +294,8 @@ class _Worker(greenlet):
 
     def pause_if_due(self) -> None:
         self._raise_end()
-        if _clock.now() < self.due:
-            _clock.due = self.due
+        if (now := _clock.now()) < self.due:
+            _clock.due = min(self.due, now + _clock.turn)
             return
         if self.pauses_left is not None:
             if self.pauses_left < 1:
@@ -376,7 +391,8 @@ def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[E
     effect: Any = None
     try:
         while True:
-            worker.due = _clock.now() + _clock.turn
+            worker.began = began = _clock.now()
+            worker.due = began + _clock.turn
             effect = resume(argument)
             argument = None
             if effect is _DONE:
@@ -465,11 +481,11 @@ class _Calls[T]:
 def counted_turns(calls: int) -> Iterator[None]:
     """In this block, let a turn last for a number of calls of `pause_if_due` instead of a time, so that runs are exact.
 
-    For tests and simulations that have the process to themselves.
+    For tests and simulations that have the process to themselves. No turn is prolonged.
     """
-    now, turn = _clock.now, _clock.turn
-    _clock.now, _clock.turn, _clock.due = count().__next__, calls, 0
+    before = _clock.now, _clock.turn, _clock.long_turn, 0
+    _clock.now, _clock.turn, _clock.long_turn, _clock.due = count().__next__, calls, calls, 0
     try:
         yield
     finally:
-        _clock.now, _clock.turn, _clock.due = now, turn, 0
+        _clock.now, _clock.turn, _clock.long_turn, _clock.due = before

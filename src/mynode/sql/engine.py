@@ -36,7 +36,7 @@ from msgspec.structs import replace as changed
 from mynode.base.caches import Cache
 from mynode.base.errors import InvariantViolation
 from mynode.base.invariant import unreachable
-from mynode.base.pausing import pause_if_due
+from mynode.base.pausing import pause_if_due, prolong_turn
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, WrongObjectTypeError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -285,6 +285,7 @@ class SqlEngine:
             return found if found is not None and _is_valid(found, catalog, source) else None
 
         def make() -> Planned:
+            prolong_turn()
             types = ParameterTypes(declared)
             made = plan_statement(parsed, catalog, types, source, self._without_rule, counts_rows=self._counts_rows)
             if parsed.past is None:

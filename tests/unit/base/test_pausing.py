@@ -24,6 +24,7 @@ from mynode.base.pausing import (
     empty,
     paced,
     pause_if_due,
+    prolong_turn,
     wait_for,
     with_pauses,
     without_waits,
@@ -411,3 +412,25 @@ def test_work_without_waits_ends_when_it_needs_more(work, pauses):
 
     with counted_turns(100):
         assert list(paced(steps())) == [*[Pause()] * pauses, "later", None]
+
+
+def test_a_turn_is_prolonged_once_and_no_other_with_it() -> None:
+    calls: list[int] = []
+
+    def work(*, prolongs: bool) -> None:
+        for number in range(1_000):
+            calls.append(number)
+            if prolongs:
+                prolong_turn()
+            pause_if_due()
+
+    lengths = []
+    with counted_turns(100):
+        pausing._clock.long_turn = 400
+        for prolongs in (True, False):
+            calls.clear()
+            running = paced(steps(lambda prolongs=prolongs: work(prolongs=prolongs)))
+            assert next(running) == Pause()
+            running.close()
+            lengths.append(round(len(calls) / 100))
+    assert lengths == [4, 1]
