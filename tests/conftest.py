@@ -16,6 +16,7 @@ from hypothesis import HealthCheck, settings
 from hypothesis.internal.conjecture import providers
 
 from mynode.base import caches
+from mynode.base.limits import DERIVED_BYTES
 from mynode.base.pausing import counted_turns
 from mynode.verification.simulation.main import deterministic_scheduling
 from tests.support.examples import IS_SOAK
@@ -79,6 +80,12 @@ def pytest_sessionfinish(session: pytest.Session) -> None:
 def rewrite(request: pytest.FixtureRequest) -> bool:
     """Whether golden scripts shall be rewritten instead of compared."""
     return bool(request.config.getoption("--rewrite"))
+
+
+@pytest.fixture(autouse=True)
+def _whole_budget() -> None:
+    """The plans of earlier tests count until they are collected. They must not displace those of this test."""
+    caches.BUDGET.limit_bytes = caches.BUDGET.kept_bytes + DERIVED_BYTES
 
 
 @pytest.fixture

@@ -26,13 +26,15 @@ from threading import RLock
 from typing import Any, Final, override
 from weakref import WeakSet
 
-from mynode.base.limits import DERIVED_BYTES, LONG_TEXTS_CHARS, SHORT_QUERY_CHARS
+from mynode.base.limits import DERIVED_BYTES, KIB, LONG_TEXTS_CHARS, SHORT_QUERY_CHARS
 
 SWEEP_STEPS: Final = 32
 _ENTRY_BYTES: Final = 500
 """Measured: a key of a few objects, its places in the dicts, and its `Charge`."""
 _FEWEST_ENTRIES: Final = 64
 """So many stay even if running statements hold more charges than the limit."""
+_LEAST_RESULTS_BYTES: Final = 128 * KIB
+"""A `cached` function keeps so much even then, because planning asks for the same few results again and again."""
 _BYTES_PER_SEEN: Final = 4_096
 _OUTSIZED_PARTS: Final = 8
 
@@ -55,7 +57,9 @@ class Budget:
     def trim(self) -> None:
         """Evict entries until the rest is within the limit."""
         with self.lock:
-            while self.kept_bytes > self.limit_bytes and sum(map(len, self.caches)) > _FEWEST_ENTRIES:
+            while self.kept_bytes > self.limit_bytes:
+                if sum([cache.evictable() for cache in self.caches]) <= _FEWEST_ENTRIES:
+                    break
                 self.sweep()
 
     def sweep(self) -> None:
@@ -72,14 +76,14 @@ BUDGET: Final = Budget()
 class Charge:
     """So many bytes of the `BUDGET`, until this object is freed."""
 
-    __slots__ = ("_budget", "_size_bytes")
+    __slots__ = ("_budget", "size_bytes")
 
     def __init__(self, size_bytes: int) -> None:
-        self._budget, self._size_bytes = BUDGET, size_bytes
+        self._budget, self.size_bytes = BUDGET, size_bytes
         BUDGET.kept_bytes += size_bytes
 
     def __del__(self) -> None:
-        self._budget.kept_bytes -= self._size_bytes
+        self._budget.kept_bytes -= self.size_bytes
 
 
 class _Young[Key, Entry](dict[Key, Entry | None]):
@@ -122,6 +126,10 @@ class Cache[Key: Hashable, Entry]:
             BUDGET.caches.add(self)
 
     def __len__(self) -> int:
+        return len(self._charges)
+
+    def evictable(self) -> int:
+        """How many entries a sweep may take."""
         return len(self._charges)
 
     def put(self, key: Key, chars: int, entry: Entry) -> None:
@@ -180,12 +188,17 @@ class _Results(Cache[Hashable, tuple[Any]]):
         clear_front: empties it.
     """
 
-    __slots__ = ("_has_outsized", "clear_front")
+    __slots__ = ("_has_outsized", "_size_bytes", "clear_front")
 
     def __init__(self) -> None:
         super().__init__()
         self.clear_front: Callable[[], None] = lambda: None
         self._has_outsized = False
+        self._size_bytes = 0
+
+    @override
+    def evictable(self) -> int:
+        return len(self) if self._size_bytes > _LEAST_RESULTS_BYTES else 0
 
     def keep(self, key: Hashable, size_bytes: int, result: Any) -> Any:
         """Returns the result, or the one that another caller has kept while this one paused.
@@ -197,6 +210,7 @@ class _Results(Cache[Hashable, tuple[Any]]):
                 return first[0]
             if size_bytes * _OUTSIZED_PARTS <= BUDGET.limit_bytes:
                 self._add(key, size_bytes, (result,))
+                self._size_bytes += self._charges[key].size_bytes
             elif self._has_outsized:
                 self.clear_front()
             else:
@@ -208,6 +222,8 @@ class _Results(Cache[Hashable, tuple[Any]]):
         with BUDGET.lock:
             if key in self._young:
                 self.clear_front()
+            if (charge := self._charges.get(key)) is not None:
+                self._size_bytes -= charge.size_bytes
             super().discard(key)
 
     @override
@@ -215,7 +231,8 @@ class _Results(Cache[Hashable, tuple[Any]]):
         if self._has_outsized or not steps_left:
             self.clear_front()
             self._has_outsized = False
-        super().sweep(steps_left)
+        if self.evictable():
+            super().sweep(steps_left)
 
 
 def _length(*items: object) -> int:

@@ -138,8 +138,6 @@ LONG_TEXTS_CHARS: Final = 4 * MIB
 SIMILAR_CHARS: Final = 256 * KIB
 SIMILAR_LITERALS: Final = 10_000
 """Texts up to this length, with fewer than so many literals, parameters and quoted names, can share a plan."""
-OUTLINE_CHARS: Final = 512 * KIB
-"""For each cache of the text around literals. An entry can take 50 bytes for each character."""
 LONG_TEXT_CHARS: Final = 20_000
 """Statistics and logs show only the first word of a longer statement."""
 SHORT_LIST_ITEMS: Final = 4

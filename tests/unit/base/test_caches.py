@@ -72,6 +72,13 @@ def test_results_stay_within_the_budget_and_those_in_use_stay(small_budget) -> N
     assert 150 < len(made) < 200
 
 
+def test_a_few_results_stay_while_statements_hold_the_whole_budget(small_budget) -> None:
+    _held, get = Charge(2 * small_budget.limit_bytes), cached(1)(lambda _: Result())
+    assert list(map(get, range(100))) == list(map(get, range(100)))
+    results = [ref(get(number)) for number in range(1_000)]
+    assert sum(each() is not None for each in results) < 300
+
+
 def test_an_outsized_result_displaces_nothing_and_leaves_soon(small_budget) -> None:
     get = cached(1_000)(lambda _: Result())
     short, long = get("a"), ref(get("a" * 5_000))

@@ -75,7 +75,7 @@ def pad(pieces: list[str]) -> tuple[Sequence[int], Collection[range]]:
     return padded.sources, padded.copies
 
 
-@cached(12)
+@cached(50)
 def _padded(outline: str) -> _Padded | None:
     """None if nothing is missing. Parameters are repeated only if the text uses each once and in order."""
     given = outline.count("$")

@@ -49,7 +49,7 @@ def cut_slots(pieces: list[str]) -> list[int]:
     return slots
 
 
-@cached(4)
+@cached(50)
 def _places(outline: str) -> list[tuple[int, str | None, str]]:
     """For the text around the pieces: where slots can be, each with its cast and the text after that."""
     lowered = outline.lower().partition("returning")[0]

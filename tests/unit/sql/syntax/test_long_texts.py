@@ -29,11 +29,13 @@ def test_windows_do_not_change_the_tokens(text, monkeypatch):
     expected = tokenized(text)
     for window in (32, 33, 50, 101):
         monkeypatch.setattr(tokens, "_WINDOW", window)
+        monkeypatch.setattr(tokens, "_ONE_RUN_CHARS", 0)
         assert tokenized(text) == expected
 
 
 def test_too_many_tokens_are_refused(monkeypatch):
     monkeypatch.setattr(tokens, "_WINDOW", 32)
+    monkeypatch.setattr(tokens, "_ONE_RUN_CHARS", 0)
     monkeypatch.setattr(tokens, "MAX_STATEMENT_TOKENS", 100)
     with pytest.raises(ProgramLimitExceededError, match="more than 100 words"):
         parse(f"SELECT {'1,' * 100} 1")
@@ -96,6 +98,7 @@ def test_rows_of_constants_insert_what_any_values_would(type_, constants, is_rea
 
 def test_rows_of_constants_can_fill_parts_of_columns(monkeypatch):
     monkeypatch.setattr(tokens, "_WINDOW", 100)
+    monkeypatch.setattr(tokens, "_ONE_RUN_CHARS", 0)
     database = SqlDatabase()
     database.execute("CREATE TABLE t (a INT[])")
     sql = f"INSERT INTO t (a[1]) VALUES {', '.join(f'({number})' for number in range(1001))} RETURNING a[1]"

@@ -12,7 +12,6 @@ from mynode.base.limits import SIMILAR_CHARS, SIMILAR_LITERALS
 from mynode.base.sql_errors import InvalidDatetimeError, ParameterCountError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.sql import engine
-from mynode.sql.syntax import padding, slots
 from mynode.sql.syntax.shapes import shape_of
 from mynode.sql.syntax.similar import general_of, opening_of, widened
 from mynode.sql.syntax.tokens import tokenize
@@ -259,12 +258,6 @@ def test_fixed_items_stay_beside_a_few_that_vary(varying) -> None:
     statements, text = engine.SqlEngine(), "SELECT 1 FROM t WHERE " + "name = 'x' OR " * 10 + varying
     *_, last = [statements.parse(text.format(letter)) for letter in "abc"]
     assert set(last.general.values) == {"c"}
-
-
-def test_few_outlines_of_long_lists_are_kept() -> None:
-    for number in range(100):
-        assert shape_of(f"UPDATE t SET a{number} = NULL WHERE id IN {tuple(range(2_000))}").copies
-    assert all(len(cached.__self__) < 90 for cached in (padding._padded, slots._places))
 
 
 @pytest.mark.parametrize(
