@@ -134,12 +134,8 @@ def _distinct_in_order(
     If the order of values shows in the result, as in `string_agg(DISTINCT a, ',')`, they are always sorted.
     """
     with_cast = dict(zip(written, arguments, strict=False))
-
-    def as_cast(value: Expression) -> Expression:
-        return with_cast.get(value, value)
-
-    call = replace(call, order=tuple(replace(key, value=as_cast(key.value)) for key in call.order))
-    named = [as_cast(without_order(key.value)) for key in call.order]
+    call = replace(call, order=tuple(replace(key, value=with_cast.get(key.value, key.value)) for key in call.order))
+    named = [with_cast.get(value := without_order(key.value), value) for key in call.order]
     for value, item in zip(named, node.order_by, strict=True):
         if value not in arguments:
             raise InvalidColumnReferenceError(

@@ -179,8 +179,7 @@ def with_own_keys(select: ast.Select, outputs: Sequence[Output], scope: Scope) -
         elif isinstance(item, ast.ColumnReference) and (column := scope.find(item.table, item.column, item.position)):
             named.add(next((at for at, each in enumerate(outputs) if each.value == ColumnValue(column)), -1))
         else:
-            written: list[object] = [each.written for each in outputs]
-            named.add(written.index(item) if item in written else -1)
+            named.add(next((at for at, each in enumerate(outputs) if each.written == item), -1))
     found, keys = list(outputs), set[Expression]()
     for at, output in enumerate(outputs):
         if at in named and output.value in keys and (type_ := output.value.type) is not UNKNOWN:
