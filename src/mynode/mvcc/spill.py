@@ -39,9 +39,13 @@ _LEVEL_BITS: Final = 3
 _WIDE_LEVEL_BITS: Final = 6
 _FEW_LOOKS: Final = 4_096
 """Until searches have looked at so many runs, the levels are wide: merging is slow, and saves only searches time."""
+_MOST_EXTENDED_BLOCKS: Final = 2_048
+"""Extending a run copies the list of its blocks."""
 _MOST_LEVELS: Final = 8
 _KEYS_PER_MISS: Final = 64
 """A search that misses in several runs takes about as long as adding so many keys to the filter."""
+_KEYS_PER_BLOCK: Final = 16
+"""Searching for so many keys takes about as long as comparing a block with a set."""
 _FINGERPRINTS: Final = 0xD7FF
 """One character each, below the surrogates. A block then seems to have one in a hundred of the keys that it lacks."""
 
@@ -243,6 +247,17 @@ class Spill:
         self._appended.append((savepoints, run := self.write((chunk,))))
         self._note(run)
 
+    def extend(self, savepoints: int, chunk: WriteChunk) -> None:
+        """Store and add the newest writes. They continue the newest run if they come after all its keys."""
+        newest = self._runs[-1][1] if self._runs and self._runs[-1][0] == savepoints else None
+        if newest is None or chunk[0][0] <= newest.lasts[-1] or len(newest.blocks) >= _MOST_EXTENDED_BLOCKS:
+            self.merge()
+            self.add(savepoints, self.write((chunk,)))
+        else:
+            run = self.write((chunk,))
+            self._runs[-1] = savepoints, Run(newest.blocks + run.blocks)
+            self._note(run)
+
     def _note(self, run: Run) -> None:
         for last in run.lasts:
             self._highest[last[:TABLE_BYTES]] = max(last, self._highest.get(last[:TABLE_BYTES], last))
@@ -283,7 +298,13 @@ class Spill:
 
     def has_any(self, keys: Sequence[bytes]) -> bool:
         """Whether one of these keys of one table was written."""
-        return not self.is_beyond(min(keys)) and any(map(self.find, with_pauses(keys)))
+        if self.is_beyond(low := min(keys)):
+            return False
+        high, runs = max(keys) + b"\0", [run for _, run in self.runs]
+        if sum([len(run.places(low, high)) for run in runs]) * _KEYS_PER_BLOCK > len(keys):
+            return any(map(self.find, with_pauses(keys)))
+        wanted = set(keys)
+        return not all(wanted.isdisjoint(near) for run in runs for near, _ in run.chunks(low, high))
 
     def sources(
         self, low: bytes, high: bytes | None, *, reverse: bool = False, since: int = -1

@@ -28,6 +28,8 @@ _WRITE_OVERHEAD_BYTES: Final = 10
 FEW_WRITES = 128
 """Fewer writes are copied rather than shared with a `Snapshot`. Tests lower it."""
 
+RUN_WRITES: Final = 2_048
+"""So many ascending writes go straight to the file, even if they lie between earlier ones."""
 _KEYS_AT_ONCE: Final = 8_192
 _FEWEST_APPENDED: Final = 128
 """Fewer writes are not worth a block of their own in the file."""
@@ -188,6 +190,11 @@ class WriteSet:
             self._spill(self.files)  # Batches can then be appended.
         if self.spill is not None and self._can_append(self.spill, keys):
             self.spill.append(len(self._undo), (list(keys), list(values)))
+            self._spilled = self._spilled[0] + len(keys), self._spilled[1] + size_bytes
+            return
+        if self.spill is not None and self.files is not None and len(keys) >= RUN_WRITES and is_ascending(keys):
+            self._spill(self.files)  # The writes in memory are older.
+            self.spill.extend(len(self._undo), (list(keys), list(values)))
             self._spilled = self._spilled[0] + len(keys), self._spilled[1] + size_bytes
             return
         if self.files is not None and self.held_bytes + size_bytes > self._full_bytes:

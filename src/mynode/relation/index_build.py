@@ -43,7 +43,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import discard, new_id, put_table
 from mynode.relation.computed import with_own_rules
-from mynode.relation.indexes import Filler, IndexEntries, IndexTooBigError, entries_of
+from mynode.relation.indexes import IndexEntries, IndexTooBigError, entries_of
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Index, Table
 
@@ -95,21 +95,23 @@ def create_index(transaction: Transaction, table: Table, draft: Index, *, online
         return
     table = add_index(transaction, table, draft)
     rows, entries = TableRows(table), entries_of(table, table.indexes[-1])
-    filler = Filler(entries, transaction) if online else entries.filler(transaction)
     is_sorted = entries.takes_batches and draft.is_unique
     target, count, wanted = transaction.writes.sibling() if is_sorted else transaction.writes, 0, 0
+    gathering = entries.gathering(target)  # Nobody else can write to the index yet, so it needs no locks.
     for keys, records in rows.batches(transaction, SCANNING, entries.index.id, entries.inputs):
         count += len(keys)
         if online and (count > ROWS_INDEXED_AT_ONCE or target.size_bytes > _MOST_BYTES):
             raise IndexTooBigError(table, draft)
         batch = rows.indexed_values(records)
-        if not entries.takes_batches:
+        if gathering is None:
             for key, row in zip(keys, with_pauses(batch), strict=True):
-                filler.add(row, key)
-        elif (new := entries.batch(batch, keys)).keys:
-            target.put_all(*new)  # Nobody else can write to the index yet, so it needs no locks.
-            wanted += len(new.keys)
-    filler.flush()
+                entries.add_existing(transaction, row, key)
+        else:
+            wanted += gathering.add(batch, keys)
+            if online:  # The size of the entries decides.
+                gathering.flush()
+    if gathering is not None:
+        gathering.flush()
     if is_sorted and _add_in_order(transaction, entries, target, wanted) < wanted:
         _report_duplicate(transaction, rows, entries, target)
     if is_sorted:

@@ -18,16 +18,19 @@ from __future__ import annotations
 from collections import defaultdict
 from collections.abc import Collection, Iterable, Sequence
 from itertools import chain, compress, count, islice, repeat
-from typing import Final, NamedTuple
+from typing import Final, NamedTuple, Protocol
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.limits import MAX_KEY_BYTES
 from mynode.base.pausing import empty, in_portions, portions_of, sorted_with_pauses, with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError, UniqueViolationError
+from mynode.mvcc.chunks import bytes_of
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_UPDATE, Modes
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.writeset import RUN_WRITES, WriteSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import Compute, IndexExpressions, Narrow, RowTerms, index_expressions
+from mynode.relation.key_order import in_key_order
 from mynode.relation.keys import ABOVE, ROW_PREFIX_BYTES, index_prefix
 from mynode.relation.schema import Index, Table
 from mynode.values.compare import exact
@@ -39,9 +42,10 @@ lazy from mynode.relation.interval_index import IntervalEntries
 _TERM_BYTES: Final = 200
 _POSTING_BYTES: Final = 9
 """About the memory of a term with its list, and of a row in that list."""
+_ENTRY_BYTES: Final = 100
+"""About the memory of an entry that waits to be sorted, besides its bytes."""
 _ROOMS: Final = 8
-"""Posting lists may take so many times the memory of a write set. The fewer runs they make, the less is merged."""
-_ENTRIES_AT_ONCE: Final = 2_048
+"""A `Gathering` may take so many times the memory of a write set. The fewer runs it makes, the less is merged."""
 
 
 class IndexTooBigError(ProgramLimitExceededError):
@@ -237,9 +241,9 @@ class IndexEntries:
                 subject=ErrorSubject(self._table.name, constraint=self.index.name),
             )
 
-    def filler(self, transaction: Transaction) -> Filler:
-        """For the rows of a new index, which nothing reads until it is filled."""
-        return Filler(self, transaction)
+    def gathering(self, writes: WriteSet) -> Gathering | None:
+        """Fills a new index, without locks or checks of unique keys. None if its rows must come one by one."""
+        return _SortedEntries(self, writes) if self.takes_batches else None
 
     def _add(self, transaction: Transaction, row: Row, row_key: bytes) -> bool:
         key = self._key(row, row_key)
@@ -296,18 +300,42 @@ class IndexEntries:
         return shown_columns(self._table, self._columns, [row[ordinal] for ordinal in self._columns])
 
 
-class Filler:
-    """Adds the entries of the rows that are older than their index, in the order of their keys."""
+class Gathering(Protocol):
+    """Collects the entries of many rows, and writes them in key order, in which a write set takes them fastest.
 
-    def __init__(self, entries: IndexEntries, transaction: Transaction) -> None:
-        self._entries, self._transaction = entries, transaction
+    Nothing may read or write the index between the first `add` and `flush`.
+    """
 
-    def add(self, row: Row, row_key: bytes) -> None:
-        """Like `IndexEntries.add_existing`, but the entries may wait for `flush`."""
-        self._entries.add_existing(self._transaction, row, row_key)
+    def add(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> int:
+        """Take the entries of these rows, and return their number. Raises the errors of `IndexEntries.keys`."""
 
     def flush(self) -> None:
         """Write the entries that wait."""
+
+
+class _SortedEntries:
+    """The `Gathering` of an index with at most one entry for a row."""
+
+    def __init__(self, entries: IndexEntries, writes: WriteSet) -> None:
+        self._entries, self._writes, self._size_bytes = entries, writes, 0
+        self._keys: list[bytes] = []
+        self._values: list[bytes] = []
+
+    def add(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> int:
+        keys, values = self._entries.batch(rows, row_keys)
+        self._keys += keys
+        self._values += values
+        self._size_bytes += bytes_of(keys, values) + _ENTRY_BYTES * len(keys)
+        if self._size_bytes > _ROOMS * self._writes.room_bytes:
+            self.flush()
+        return len(keys)
+
+    def flush(self) -> None:
+        for keys, values in in_key_order(self._keys, self._values):
+            self._writes.put_all(keys, values)
+        empty(self._keys)
+        empty(self._values)
+        self._size_bytes = 0
 
 
 class _ComputedEntries(IndexEntries):
@@ -449,8 +477,8 @@ class _InvertedEntries(IndexEntries):
     def keys(self, row: Row, row_key: bytes) -> Sequence[bytes]:
         return [key for terms in in_portions(self.terms(row)) for key in self._keys(terms, row_key)]
 
-    def filler(self, transaction: Transaction) -> Filler:
-        return _PostingLists(self, transaction)
+    def gathering(self, writes: WriteSet) -> Gathering | None:
+        return _PostingLists(self, writes) if self.index.is_ready else None
 
     def _keys(self, terms: Iterable[bytes], row_key: bytes) -> list[bytes]:
         prefix, suffix = self.prefix, row_key[ROW_PREFIX_BYTES:]
@@ -499,31 +527,33 @@ class _InvertedEntries(IndexEntries):
         return any(exact(old[ordinal]) != exact(new[ordinal]) for ordinal in self.inputs)
 
 
-class _PostingLists(Filler):
-    """Gathers the rows of each term. Only the terms need sorting, and an entry waits in a tenth of the memory."""
+class _PostingLists:
+    """For an inverted index. Only the terms need sorting, and an entry waits in a tenth of the memory."""
 
-    def __init__(self, entries: _InvertedEntries, transaction: Transaction) -> None:
-        super().__init__(entries, transaction)
-        self._inverted, self._size_bytes = entries, 0
+    def __init__(self, entries: _InvertedEntries, writes: WriteSet) -> None:
+        self._inverted, self._writes, self._size_bytes = entries, writes, 0
         self._lists: defaultdict[bytes, list[bytes]] = defaultdict(list)
 
-    def add(self, row: Row, row_key: bytes) -> None:
-        lists, terms = self._lists, self._inverted.terms(row)
-        known = len(lists)
-        for portion in in_portions(terms):
-            for term in portion:
-                lists[term].append(row_key)
-        self._size_bytes += (len(lists) - known + 1) * _TERM_BYTES + len(row_key) + len(terms) * _POSTING_BYTES
-        if self._size_bytes > _ROOMS * self._transaction.writes.room_bytes:
-            self.flush()
+    def add(self, rows: Sequence[Row], row_keys: Sequence[bytes]) -> int:
+        lists, entries = self._lists, 0
+        for terms, row_key in zip(map(self._inverted.terms, rows), row_keys, strict=True):
+            known = len(lists)
+            for portion in in_portions(terms):
+                for term in portion:
+                    lists[term].append(row_key)
+            entries += len(terms)
+            self._size_bytes += (len(lists) - known + 1) * _TERM_BYTES + len(row_key) + len(terms) * _POSTING_BYTES
+            if self._size_bytes > _ROOMS * self._writes.room_bytes:
+                self.flush()
+        return entries
 
     def flush(self) -> None:
-        prefix, writes = self._inverted.prefix, self._transaction.writes
+        prefix = self._inverted.prefix
         terms = sorted_with_pauses(self._lists)
         heads = chain.from_iterable(repeat(prefix + term, len(self._lists[term])) for term in terms)
-        for row_keys in portions_of(chain.from_iterable(map(self._lists.__getitem__, terms)), _ENTRIES_AT_ONCE):
+        for row_keys in portions_of(chain.from_iterable(map(self._lists.__getitem__, terms)), RUN_WRITES):
             keys = [head + row_key[ROW_PREFIX_BYTES:] for row_key, head in zip(row_keys, heads, strict=False)]
-            writes.put_all(self._inverted.checked(keys), row_keys)
+            self._writes.put_all(self._inverted.checked(keys), row_keys)
         empty(terms)
         empty(self._lists)
         self._size_bytes = 0

@@ -137,6 +137,7 @@ _ARRAY: Final = bytes((ARRAY_TAG,))
 _ARRAY_END: Final = 0x02
 """This is below all tags, so that an array comes before longer ones that begin with it."""
 
+_DAY: Final = Struct(">I")
 _TAGGED_DAY: Final = Struct(">BI")
 _TAGGED_ZONED_TIME: Final = Struct(">BQI")
 _TAGGED_INTERVAL: Final = Struct(">BIQ")
@@ -174,6 +175,9 @@ def _encode_all(prefix: bytes, values: Sequence[Any], encode: Callable[[Value], 
     if types == {datetime} and (counts := microseconds_of_all(values)):
         tag = TIMESTAMP_TAG if values[0].tzinfo is None else TIMESTAMPTZ_TAG
         return _encode_integers(prefix + bytes((tag,)), counts)
+    if types == {date}:
+        head, pack_day = prefix + bytes((DATE_TAG,)), _DAY.pack
+        return [head + pack_day(day) for day in map(date.toordinal, values)]
     if types == {uuid.UUID}:
         return [prefix + _UUID + value.bytes for value in values]
     if types == {str}:

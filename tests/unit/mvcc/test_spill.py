@@ -23,6 +23,7 @@ PREFIXES = ROWS, OTHER_ROWS, INDEX, CATALOG
 def disk(monkeypatch):
     monkeypatch.setattr(chunks, "STAGED_PART_WRITES", 5)
     monkeypatch.setattr(writeset, "_FEWEST_APPENDED", 2)
+    monkeypatch.setattr(writeset, "RUN_WRITES", 7)
     monkeypatch.setattr(spill, "_KEYS_PER_MISS", 12)
     return CountingDisk()
 
@@ -118,6 +119,30 @@ def test_new_random_keys_are_not_searched_in_the_blocks(disk, monkeypatch):
     assert all(map(writes.find, keys))
     monkeypatch.delattr(spill._Block, "find")
     assert not writes.has_any([key + b"x" for key in keys])
+
+
+def test_ascending_batches_between_earlier_writes_make_one_run(disk):
+    writes = writes_on(disk)
+    keys = [INDEX + b"%03d" % number for number in range(200)]
+    for key in keys[::2]:
+        writes.put(key, b"old")
+    writes.savepoint()
+    for start in range(0, 100, 10):
+        writes.put_all(keys[start : start + 10], [None] * 10)
+    assert [run.count for savepoints, run in writes.spill.runs if savepoints] == [100]
+    assert list(map(writes.find, keys[98:102])) == [(None,), (None,), (b"old",), None]
+    writes.rollback_to(0)
+    assert list(map(writes.find, keys[98:102])) == [(b"old",), None, (b"old",), None]
+
+
+def test_many_keys_are_compared_with_a_few_blocks_at_once(disk, monkeypatch):
+    writes = writes_on(disk)
+    for number in range(200):
+        writes.put(ROWS + b"%03d" % number, b"x")
+    monkeypatch.delattr(spill.Spill, "find")
+    absent = [ROWS + b"010" + b"%03d" % number for number in range(100)]
+    assert not writes.has_any(absent)
+    assert writes.has_any([*absent, ROWS + b"011"])
 
 
 def test_a_scan_does_not_see_what_is_written_while_it_runs(disk):

@@ -1,5 +1,7 @@
 """Statements on many rows keep all kinds of indexes right, also if they leave some values encoded."""
 
+from random import Random
+
 import pytest
 
 from mynode.base.disk.memory import MemoryDisk
@@ -11,7 +13,10 @@ from mynode.base.sql_errors import (
     UniqueViolationError,
 )
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
+from mynode.relation.key_order import in_key_order
+from mynode.relation.rows import prefixes_of
 from tests.support.built_once import built_once
 from tests.support.sql_database import SqlDatabase
 
@@ -58,6 +63,31 @@ def database():
 def test_the_entries_follow_the_rows(database, sql):
     database.execute(sql)
     assert check_indexes(database.view) == []
+
+
+@pytest.mark.parametrize("room_bytes", [3_000, 2**21])
+def test_a_new_index_gets_its_entries_in_sorted_runs(room_bytes, monkeypatch):
+    for module in ("mvcc.writeset", "relation.indexes", "relation.key_order"):
+        monkeypatch.setattr(f"mynode.{module}.RUN_WRITES", 32)
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t (id INT PRIMARY KEY, s TEXT, day DATE, tags INT[])")
+    rows = "SELECT g, md5(g::TEXT), DATE '2024-01-01' + g % 7, ARRAY[g % 5, g] FROM generate_series(1, 600) g"
+    database.execute(f"INSERT INTO t {rows}")
+    transaction = Transaction(database.view)
+    transaction.writes.use_files(TemporaryFiles(MemoryDisk()), room_bytes)
+    for index in ("UNIQUE INDEX ON t (s)", "INDEX ON t (day, s DESC) WHERE id % 3 > 0", "INDEX ON t USING gin (tags)"):
+        database.run(transaction, f"CREATE {index}")
+    database.run(transaction, "DELETE FROM t WHERE id > 300")
+    (table,) = Catalog.load(transaction).tables.values()
+    assert [len(list(transaction.scan(low, low + b"\xff"))) for low in prefixes_of(table)[2:]] == [300, 200, 596]
+
+
+@pytest.mark.parametrize("count", [0, 5, 3_000])
+def test_keys_are_sorted_with_their_values(count):
+    random = Random(1)
+    keys = [b"prefix" + random.randbytes(random.randrange(1, 9)) + b"\x01" for _ in range(count)]
+    found = [item for portion in in_key_order(keys, range(count)) for item in zip(*portion, strict=True)]
+    assert found == sorted(zip(keys, range(count), strict=True))
 
 
 def test_updates_move_add_and_remove_entries_that_are_not_unique():
