@@ -326,13 +326,15 @@ class _Change:
 
     def insert_all(self, proposed: Sequence[Row]) -> list[Row]:
         """Like `insert` for each row, but a partition at a time. There must be no routines, guards or conflicts."""
-        groups: defaultdict[_Writer, dict[int, Row]] = defaultdict(dict)
-        for at, (writer, row) in enumerate(map(self._routed, with_pauses(proposed))):
-            groups[writer][at] = row
-        done: dict[int, Row] = {}
-        for writer, rows in with_pauses(groups.items()):
-            done.update(zip(rows, writer.insert_all(list(rows.values())), strict=True))
-        return [done[at] for at in range(len(done))]
+        groups = list(self._root.divide(proposed))
+        if self._root.parent is not None or not all(node.is_leaf for node, _, _ in groups):
+            for row in with_pauses(proposed):  # The first row that does not fit raises its error.
+                self._routed(row)
+        done = list(proposed)
+        for node, ordinals, rows in with_pauses(groups):
+            for at, row in zip(ordinals, self._writer(node).insert_all(rows), strict=True):
+                done[at] = row
+        return done
 
     def change_all(self, given: Sequence[Row], *, deletes: bool) -> list[Row] | None:
         """Like `delete` or `update` for rows with their keys, but a partition at a time; None if that is impossible."""

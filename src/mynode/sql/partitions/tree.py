@@ -10,7 +10,8 @@ partition has some half-open segments of bytes:
 from __future__ import annotations
 
 from bisect import bisect_right
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import replace
 from functools import cached_property
 from itertools import count, cycle
@@ -38,7 +39,7 @@ from mynode.sql.partitions.hashing import has_new_hash, hash_of_key
 from mynode.sql.plan.expressions import Constant
 from mynode.sql.syntax import ast
 from mynode.values.citext import Collated
-from mynode.values.key_codec import encode_value
+from mynode.values.key_codec import encode_value, encode_values
 from mynode.values.rules import COLLATIONS, FUNCTIONS, differing, own_rules
 from mynode.values.text import parse_text
 from mynode.values.types import Row, SqlType, Value
@@ -241,12 +242,12 @@ class Node:
             hashed = self.hash_of(key)
             found = (children.get(hashed % modulus) for modulus, children in self._remainders.items())
             return next(filter(None, found), None)
-        if strategy == "list" or None not in key:
-            encoded, (lows, segments) = self.encoded(key), self._segments
-            ordinal = bisect_right(lows, encoded) - 1
-            if ordinal >= 0 and encoded < segments[ordinal][1]:
-                return segments[ordinal][2]
-        return self.default
+        return self._child_at(self.encoded(key)) if strategy == "list" or None not in key else self.default
+
+    def _child_at(self, encoded: bytes) -> Node | None:
+        lows, segments = self._segments
+        ordinal = bisect_right(lows, encoded) - 1
+        return segments[ordinal][2] if ordinal >= 0 and encoded < segments[ordinal][1] else self.default
 
     def descend(self, row: Row) -> tuple[Node, Row]:
         """The lowest table for the row, and the row as this table has it. If it is not a leaf, no partition fits."""
@@ -254,6 +255,26 @@ class Node:
         while not node.is_leaf and (child := node.child_for(node.key_of(row))) is not None:
             node, row = child, child._from_parent(row)
         return node, row
+
+    def divide(self, rows: Sequence[Row]) -> Iterator[tuple[Node, list[int], list[Row]]]:
+        """Like `descend` for each row: the lowest tables, each with the ordinals of its rows and with these rows."""
+        groups: defaultdict[Node | None, list[int]] = defaultdict(list)
+        for at, child in enumerate(self._children_for(list(map(self.key_of, with_pauses(rows))))):
+            groups[child].append(at)
+        for child, ordinals in groups.items():
+            own = [rows[at] for at in ordinals]
+            own = own if child is None else list(map(child._from_parent, own))
+            if child is None or child.is_leaf:
+                yield child or self, ordinals, own
+            else:
+                yield from ((node, [ordinals[at] for at in places], some) for node, places, some in child.divide(own))
+
+    def _children_for(self, keys: list[Row]) -> Iterable[Node | None]:
+        """`child_for` for each key. Keys of one plain value are encoded together."""
+        is_plain = len(self.key_types) == 1 and not (self.key_types[0].labels or self.sort_functions)
+        if self.partitioning.strategy == "hash" or not is_plain or None in (values := [value for (value,) in keys]):
+            return map(self.child_for, with_pauses(keys))
+        return map(self._child_at, encode_values(values))
 
     def contains(self, row: Row) -> bool:
         """Whether the row is within the bounds of this table and of those above it."""
