@@ -77,6 +77,12 @@ WRITTEN = [
     query("COPY t (t) TO STDOUT (FORMAT csv, NULL 'aaaaa')"),
     query("COPY t (nothing, t) TO STDOUT (NULL 'é')"),
     query("BEGIN; DELETE FROM t WHERE n % 3 = 0; UPDATE t SET s = 1 WHERE n = 1; SELECT n, s FROM t; ROLLBACK"),
+    query(  # The row with a long value comes decoded, between records.
+        "BEGIN; DECLARE c SCROLL CURSOR FOR SELECT n, m, long FROM t; DELETE FROM t WHERE n = 7; FETCH 400 c;"
+        "FETCH 300 c; FETCH BACKWARD 250 c; FETCH ABSOLUTE 900 c; MOVE 100 c; FETCH ALL c; FETCH PRIOR c; ROLLBACK"
+    ),
+    query("DECLARE c CURSOR WITH HOLD FOR SELECT n, t, d FROM t") + query("FETCH 3 c; FETCH ALL c; CLOSE c"),
+    parse("SELECT n FROM t") + execute(max_rows=100) + go_on() + SYNC,
 ]
 DECODED = [
     query("SELECT n, a FROM t"),
@@ -90,7 +96,8 @@ DECODED = [
     query("SELECT n FROM t WHERE n BETWEEN 9 AND 8"),
     query("SELECT n FROM t WHERE n < 5"),
     query("SELECT n FROM t ORDER BY n DESC"),
-    parse("SELECT n FROM t") + execute(max_rows=100) + go_on() + SYNC,
+    query("SET work_mem = 64; DECLARE c CURSOR WITH HOLD FOR SELECT n, t, d FROM t")  # Its blocks have few rows.
+    + query("FETCH 3 c; FETCH ALL c; CLOSE c; RESET work_mem"),
 ]
 
 

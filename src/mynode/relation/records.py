@@ -64,6 +64,8 @@ _ARRAY: Final = Struct(">BI")
 _SLOW_TYPES: Final = frozenset(
     (NUMERIC, DATE, TIME, TIMESTAMP, TIMESTAMPTZ, INTERVAL, UUID, JSON, JSONB, INET, *RANGES)
 )
+FEWEST_STORED: Final = 64
+"""Fewer rows are sent faster if they are decoded than as `StoredRows`."""
 _FEW_ROWS: Final = 4
 _MOST_PADDING_BYTES: Final = 32_768
 _decode_all_slots: Final = msgspec.msgpack.Decoder(list[list[msgspec.Raw]]).decode
@@ -116,6 +118,10 @@ class StoredRows(Sequence[Row]):
     def __iter__(self) -> Iterator[Row]:
         rows: list[Row] = self[:]
         return iter(rows)
+
+    def like(self, records: Sequence[bytes]) -> StoredRows:
+        """The same columns of other records."""
+        return StoredRows(records, self.slots, self._decode)
 
     def packed(self) -> Sequence[bytes] | None:
         """For each row, a record with only its values. None if a record is older than one of its columns."""

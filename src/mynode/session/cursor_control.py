@@ -15,7 +15,7 @@ from mynode.session.runner import Collected, Runner, as_of, refuse_as_of
 from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.transaction_block import TransactionBlock
 from mynode.sql.engine import ParsedStatement, SqlEngine
-from mynode.sql.execution.context import Execution, Memory
+from mynode.sql.execution.context import Export, Memory
 from mynode.sql.execution.cursor import Cursor
 from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.functions.sequences import calls_sequence
@@ -48,7 +48,8 @@ class CursorControl:
             case ast.Fetch():
                 cursor = self._cursors.find(control.cursor)
                 notices = yield from compute(self._runner, cursor, cursor.missing(control.start, control.count))
-                run = _fetched(cursor, control.start, control.count, "MOVE" if control.moves else "FETCH", notices)
+                command = "MOVE" if control.moves else "FETCH"
+                run = _fetched(cursor, request, control.start, control.count, command, notices)
                 yield from self._runner.send(request, request.floor, () if control.moves else cursor.columns, run)
             case ast.CloseCursor(name):
                 self._data.close_cursor(name)
@@ -143,7 +144,7 @@ class CursorControl:
         cursor = self._cursors.find(portal.name)
         count = portal.max_rows or None
         notices += yield from compute(self._runner, cursor, cursor.missing(FetchFrom.HERE, count))
-        run = _fetched(cursor, FetchFrom.HERE, count, "PORTAL", notices)
+        run = _fetched(cursor, request, FetchFrom.HERE, count, "PORTAL", notices)
         yield from self._runner.send(request, request.floor, cursor.columns, run)
 
     def _is_plain_query(
@@ -174,9 +175,11 @@ def compute(runner: Runner, cursor: Cursor, count: float) -> Steps[Notices]:
     return result.completion.notices
 
 
-def _fetched(cursor: Cursor, start: FetchFrom, count: int | None, command: str, notices: Notices) -> Execution:
+def _fetched(
+    cursor: Cursor, request: StatementRequest, start: FetchFrom, count: int | None, command: str, notices: Notices
+) -> Export:
     rows = 0
-    for batch in cursor.fetch(start, count):
+    for batch in cursor.fetch(start, count, takes_records=request.takes_records):
         rows += len(batch)
         if command != "MOVE":
             yield [row[:-1] for row in batch] if cursor.has_keys else batch

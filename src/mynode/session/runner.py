@@ -617,7 +617,9 @@ class Runner:
             context.forget_results()
             context.numbers.last = self.data.last_numbers
 
-        return Cursor(map_batches(prepared.run(context), before=resume), prepared.columns, context.memory)
+        run: Export = prepared.run(context)
+        export = prepared.export(context) if request.takes_records else None
+        return Cursor(map_batches(export or run, before=resume), prepared.columns, context.memory)
 
     def only_reads(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> bool:
         """Whether the statement neither writes nor locks, not even through a view. Raises its `SqlError`."""

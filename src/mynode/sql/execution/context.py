@@ -318,12 +318,12 @@ def popped[B: Sized](batches: list[B]) -> Iterator[B]:
         yield batches.pop(0)
 
 
-def map_batches(
-    execution: Execution,
-    change: Callable[[list[Row]], list[Row]] = lambda batch: batch,
+def map_batches[Batch](
+    execution: Generator[Batch, None, Completion],
+    change: Callable[[Batch], Batch] = lambda batch: batch,
     *,
     before: Callable[[], None] = lambda: None,
-) -> Execution:
+) -> Generator[Batch, None, Completion]:
     """The execution with each of its batches passed through `change`. It calls `before` ahead of each batch."""
     with closing(execution):
         while True:

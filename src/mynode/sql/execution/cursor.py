@@ -12,25 +12,29 @@ out of memory. A query with locks or effects is a `SuspendedQuery`, whose rows t
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Iterator
+from collections.abc import Iterable, Iterator, Sequence
 from math import inf
-from typing import Final
+from typing import Any, Final
 
 from mynode.base.errors import MyNodeError
-from mynode.base.limits import MIB, ROWS_PER_BATCH
+from mynode.base.limits import BYTES_PER_BATCH, MIB, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import (
     PrerequisiteStateError,
 )
-from mynode.sql.execution.context import Execution, Memory
+from mynode.relation.records import FEWEST_STORED, StoredRows
+from mynode.sql.execution.context import Export, Memory
 from mynode.sql.execution.spool import Spool
 from mynode.sql.execution.suspended import SuspendedQuery
 from mynode.sql.plan.result import ColumnInfo
 from mynode.sql.syntax.ast import FetchFrom
+from mynode.values.sizes import estimated_bytes
 from mynode.values.types import Row
 
 KEPT_UNASKED_BYTES: Final = 1 * MIB
 """With neither SCROLL nor NO SCROLL, FETCH can go backwards as long as the rows need at most this much memory."""
+_RECORD_BYTES: Final = 48
+"""The memory of a kept record, besides its bytes."""
 
 
 class Cursor:
@@ -49,7 +53,8 @@ class Cursor:
         query: the query, if it computes its rows in portions and has more of them.
 
     Invariants: rows are numbered from 1. `rows` contains the rows after number `_passed` that were read from the
-    query. The position is 0 before the first row, and the number of rows + 1 after the last.
+    query; those that came as `StoredRows` are still records. The position is 0 before the first row, and the number of
+    rows + 1 after the last.
     """
 
     __slots__ = (
@@ -57,6 +62,7 @@ class Cursor:
         "_passed",
         "_position",
         "_run",
+        "_stored",
         "columns",
         "has_keys",
         "holds",
@@ -67,7 +73,7 @@ class Cursor:
         "statement",
     )
 
-    def __init__(self, run: Execution | SuspendedQuery | None, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
+    def __init__(self, run: Export | SuspendedQuery | None, columns: tuple[ColumnInfo, ...], memory: Memory) -> None:
         self.columns = columns
         self.holds = self.has_keys = False
         self.statement: str | None = None
@@ -75,14 +81,16 @@ class Cursor:
         self.query = run if isinstance(run, SuspendedQuery) and not run.is_done else None
         self._run = None if isinstance(run, SuspendedQuery) else run
         self.memory = memory
-        self.rows: Spool[Row] = Spool(memory)
+        self.rows: Spool[Any] = Spool(memory, _size_of)
+        self._stored: StoredRows | None = None
+        """The last batch of records."""
         self._passed = 0
         self._position = 0
         self._end: MyNodeError | None = None
 
     def close(self) -> None:
         """Free all memory, in a bounded time."""
-        run, self._run, self.query = self._run or self.query, None, None
+        run, self._run, self.query, self._stored = self._run or self.query, None, None, None
         if run is not None:
             run.close()
         self.rows.close()
@@ -141,10 +149,11 @@ class Cursor:
 
     # --- FETCH -------------------------------------------------------------------------------------------------------
 
-    def fetch(self, start: FetchFrom, count: int | None) -> Iterator[list[Row]]:
+    def fetch(self, start: FetchFrom, count: int | None, *, takes_records: bool = False) -> Iterator[Sequence[Row]]:
         """The rows that a FETCH returns, in batches. For the arguments see `ast.Fetch`.
 
-        Raises the errors of the query, and `PrerequisiteStateError` if the cursor cannot go backwards.
+        With `takes_records`, a batch can be `StoredRows`. Raises the errors of the query, and `PrerequisiteStateError`
+        if the cursor cannot go backwards.
         """
         if self._end is not None:
             raise type(self._end)(self._end.message, hint=self._end.hint)
@@ -158,15 +167,16 @@ class Cursor:
             steps = -steps
         if steps == 0:
             return self._go_to(self._position)
-        return self._forward(steps) if steps > 0 else self._backward(-steps)
+        return self._forward(steps, takes_records) if steps > 0 else self._backward(-steps)
 
-    def _forward(self, wanted: float) -> Iterator[list[Row]]:
+    def _forward(self, wanted: float, takes_records: bool) -> Iterator[Sequence[Row]]:
         while wanted > 0:
             if not self._has(self._position + 1):
                 self._position = self._passed + len(self.rows) + 1
                 return
             first = self._position - self._passed
-            rows = self.rows.portion(first, int(min(wanted, ROWS_PER_BATCH)))
+            stored = self._stored_portion(first, wanted) if takes_records else None
+            rows = stored or self._decoded(self.rows.portion(first, int(min(wanted, ROWS_PER_BATCH))))
             self._position += len(rows)
             wanted -= len(rows)
             self._forget()
@@ -181,7 +191,7 @@ class Cursor:
             pause_if_due()
             rows = self.rows.portion_before(last - self._passed, min(last - first, ROWS_PER_BATCH))
             last -= len(rows)
-            yield rows[::-1]
+            yield self._decoded(rows[::-1])
 
     def _go_to(self, number: int) -> Iterator[list[Row]]:
         """Go to this row, and return it if it exists."""
@@ -189,7 +199,7 @@ class Cursor:
             self._check_kept(max(0, number - 1))
         if number and self._has(number):
             self._position = number
-            yield [self.rows[number - self._passed - 1]]
+            yield self._decoded([self.rows[number - self._passed - 1]])
             self._forget()
         else:
             self._position = number and self._passed + len(self.rows) + 1
@@ -215,7 +225,10 @@ class Cursor:
         if self._run is None:
             return False
         try:
-            self.rows.add(next(self._run))
+            batch = next(self._run)
+            if isinstance(batch, StoredRows):
+                self._stored = batch
+            self.rows.add(batch.records if isinstance(batch, StoredRows) else batch)
         except StopIteration:
             self._run = None
             return False
@@ -223,6 +236,21 @@ class Cursor:
             self.fail()
             raise
         return True
+
+    def _stored_portion(self, first: int, wanted: float) -> StoredRows | None:
+        """Rows from this ordinal on, if they are many short records."""
+        if self._stored is None:
+            return None
+        items = self.rows.portion(first, int(min(wanted, len(self._stored))))
+        if len(items) < FEWEST_STORED or set(map(type, items)) != {bytes}:
+            return None
+        return self._stored.like(items) if sum(map(len, items)) <= 2 * BYTES_PER_BATCH else None
+
+    def _decoded(self, items: list[Any]) -> list[Row]:
+        if self._stored is None or not (records := [item for item in items if type(item) is bytes]):
+            return items
+        rows = iter(self._stored.like(records))
+        return [next(rows) if type(item) is bytes else item for item in items]
 
     def _forget(self) -> None:
         """Free the rows before the position if FETCH cannot go back to them."""
@@ -239,3 +267,11 @@ class Cursor:
             raise PrerequisiteStateError(
                 "cursor can only scan forward", hint="Declare it with SCROLL option to enable backward scan."
             )
+
+
+def _size_of(items: Sequence[Any]) -> int:
+    """The memory of rows and records."""
+    if not (records := [item for item in items if type(item) is bytes]):
+        return estimated_bytes(items)
+    rows = [item for item in items if type(item) is not bytes] if len(records) < len(items) else ()
+    return sum(map(len, records)) + _RECORD_BYTES * len(records) + (estimated_bytes(rows) if rows else 0)

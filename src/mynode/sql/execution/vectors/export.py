@@ -9,7 +9,7 @@ from mynode.base.limits import BYTES_PER_BATCH, ROWS_PER_BATCH
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.paths import KeyLimits
-from mynode.relation.records import StoredRows
+from mynode.relation.records import FEWEST_STORED, StoredRows
 from mynode.relation.rows import TableRows
 from mynode.sql.execution.context import Export
 from mynode.sql.execution.output import sized
@@ -39,7 +39,6 @@ _WEIGHTS: Final = {
 }
 """How often a value of a type counts. Of the second group, unusual values are encoded one by one."""
 _OTHER_WEIGHT: Final = 8
-_FEWEST_ROWS: Final = 64
 
 
 def exported(
@@ -57,7 +56,7 @@ def exported(
         return rows if is_whole else [tuple(map(row.__getitem__, ordinals)) for row in rows]
 
     def batches(records: list[bytes], size_bytes: int) -> Sequence[Sequence[Row]]:
-        if len(records) >= _FEWEST_ROWS and size_bytes <= 2 * BYTES_PER_BATCH:
+        if len(records) >= FEWEST_STORED and size_bytes <= 2 * BYTES_PER_BATCH:
             return [StoredRows(records, slots, decode)]
         return sized(decode(records), long) if records else []
 
