@@ -146,7 +146,7 @@ lazy from mynode.sql.binding.aggregate_calls import (
 )
 lazy from mynode.sql.binding.arrays import array_value, compared_with_array, element_or_slice
 lazy from mynode.sql.collations import api as collations
-lazy from mynode.sql.information import access_items
+lazy from mynode.sql.information import api as information
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.sql_json import api as sql_json
 
@@ -674,7 +674,7 @@ class Binder:
         if coerced is None:
             raise CannotCoerceError(f"cannot cast type {operand.type} to {target}", position=node.position)
         if is_access_item(node.type) and not by_older_rules():
-            return Call(access_items.AS_ACCESS_ITEM, (coerced,))
+            return Call(information.AS_ACCESS_ITEM, (coerced,))
         domain = domain_named(node.type)
         checked = in_domain(with_attribute_rules(coerced), domain, self._ids, check_condition)
         whole = whole_of(target, domain)

@@ -86,7 +86,7 @@ from mynode.values.types import (
     type_of_python,
     with_whole_parts,
 )
-lazy from mynode.sql.information import access_items
+lazy from mynode.sql.information import api as information
 
 TRIGGER: Final = 2279
 ANY_ELEMENT: Final = 2283
@@ -257,7 +257,7 @@ def reader_for(type_name: str, context: ExecutionContext) -> Callable[[str], Val
     """`read_as` for the type with this name. Raises `SqlError`."""
     whole = type_in_text(type_name, context)
     if whole is TEXT and is_access_item(_type_name(type_name, context.catalog())):
-        return partial(access_items.access_item, context)
+        return partial(information.access_item, context)
     return partial(read_as, whole, context=context)
 
 
