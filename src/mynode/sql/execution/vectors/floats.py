@@ -83,6 +83,11 @@ def as_reals(number: Numbers) -> Numbers | None:
     return Numbers(Kind.FLOAT, data, number.nulls)
 
 
+def has_tie_of_reals(number: Numbers) -> bool:
+    """Whether a float lies halfway between two REALs, which have 29 bits fewer; see `values.reals.nearest_real`."""
+    return bool((number.data.view(np.uint64) % 2**29 == 2**28).any())
+
+
 def as_integers(number: Numbers) -> Numbers | None:
     """The nearest integers, with ties rounded to even."""
     data = np.rint(number.data)

@@ -61,7 +61,9 @@ def _of_reals(kernel: Kernel, *operands: Numbers) -> Numbers | None:
 
 def _as_reals(kernel: Kernel, *operands: Numbers) -> Numbers | None:
     found = kernel(*operands)
-    return found and floats.as_reals(found)
+    if found is None or (operands[0].kind is _NUMERIC and floats.has_tie_of_reals(found)):
+        return None
+    return floats.as_reals(found)
 
 
 def _within(most: int, kernel: Kernel, *operands: Numbers) -> Numbers | None:

@@ -214,3 +214,10 @@ def test_texts_are_cast_to_the_same_numbers(type_):
         expected = answer(twin(database), sql)
         with vectors_everywhere():
             assert answer(twin(database), sql) == expected, odd
+
+
+def test_a_numeric_is_rounded_to_a_real_only_once():
+    database = SqlDatabase()
+    database.execute("CREATE TABLE t AS SELECT 16777217 + n * 0.0000000001 x FROM generate_series(-1, 1) n")
+    with vectors_everywhere():
+        assert database.rows("SELECT x::real FROM t WHERE x > 0") == [(16777216,), (16777216,), (16777218,)]
