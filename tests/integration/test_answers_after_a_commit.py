@@ -11,7 +11,7 @@ from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.rpc.execute import _collect
+from mynode.rpc.execute import _collect, _Response
 from mynode.session.api import StatementRequest
 from mynode.shell.printer import Printer
 from mynode.shell.shell import Shell
@@ -103,7 +103,7 @@ async def test_result_that_a_unary_call_refuses(nursery, autojump_clock, sql, ex
         connection = cluster.nodes[user.node].front.connect()
         connection.submit([StatementRequest(bytes(16), 1, sql, (), 30_000, False, 0, transaction=0)])
         with pytest.raises(MyNodeError) as raised:
-            await _collect(connection)
+            await _collect(connection, _Response())
         assert (raised.value.sqlstate, await user("SELECT n FROM t")) == expected
 
 

@@ -79,7 +79,7 @@ class Port:
         )
 
     async def hung_up(self) -> None:
-        """Wait until the node has closed the connection."""
+        """Wait until the node has closed the connection. Only then is the next call sure to open a new one."""
         protocol = self.channel._protocol
         assert isinstance(protocol, BoundedProtocol)
         await await_in_asyncio(asyncio.wait_for(protocol.closed, 5))
@@ -121,10 +121,12 @@ async def test_a_recorded_call_is_good_for_nothing(port: Port) -> None:
     recorded = proof_for(await port.greet())
     assert await port.say(recorded, HELLO) == ""
     assert "requires a proof" in await port.say(recorded, HELLO)  # the greeting is used up
+    await port.hung_up()
     with open_channel(port.address) as channel:
         replaying = Port(port.node, port.address, channel)
         await replaying.greet()
         assert "does not have" in await replaying.say(recorded, HELLO)
+        await replaying.hung_up()
         assert "requires a proof" in await replaying.say(proof_for(await port.greet()), HELLO)  # of another connection
     assert len(port.node.greeted) == 1
 
@@ -132,6 +134,7 @@ async def test_a_recorded_call_is_good_for_nothing(port: Port) -> None:
 async def test_a_proof_is_for_what_its_maker_said(port: Port) -> None:
     forged = v1.PeerFrame(sender=3, receiver=HELLO.receiver, cluster_id=HELLO.cluster_id, sender_incarnation="1st")
     assert "does not have" in await port.say(proof_for(await port.greet()), forged)
+    await port.hung_up()
     remove = v1.RemoveMemberRequest(node_id=1)
     promote = proof_for(await port.greet(), PEER_STREAM, remove)
     assert "does not have" in await port.say(promote, remove, method=REMOVE_MEMBER)
