@@ -8,7 +8,7 @@ PARALLEL := --numprocesses auto --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
-.PHONY: help cluster sql status bench versus failover test lint unit soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
+.PHONY: help cluster sql status bench versus failover test test-all lint unit soak metamorphic comparison isolation regression applications clients jepsen simulate planted torture format protos clean distclean
 
 help: ## Show this list
 	@awk -F ': .*## ' '/^[a-z]+:.*## / { printf "  make %-11s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
@@ -37,10 +37,13 @@ failover: .venv/.dev ## Measure what clients notice when a machine is lost; with
 # Without cached bytecode, each worker and each node that a test starts would compile hundreds of modules.
 unit soak: export PYTHONDONTWRITEBYTECODE :=
 
-test: .venv/.dev ## Run lint, types and all tests
+test: .venv/.dev ## Run lint, types and the tests, without the slow ones
 	@log=$$(mktemp); nice -n 4 $(MAKE) --no-print-directory lint >$$log 2>&1 & lint=$$!; \
 	$(MAKE) --no-print-directory unit; tests=$$?; \
 	wait $$lint || { cat $$log; tests=1; }; rm $$log; exit $$tests
+
+test-all: ## Also run the slow tests, and all cases of the sampled ones
+	@$(MAKE) --no-print-directory test PYTEST_FLAGS="$(PYTEST_FLAGS) tests"
 
 lint: .venv/.dev ## Check style, types and layers
 	$(BIN)/ruff check
@@ -48,7 +51,7 @@ lint: .venv/.dev ## Check style, types and layers
 	$(MYPY)
 	$(BIN)/lint-imports
 
-unit: .venv/.dev .venv-release/.done ## Run all tests, with a worker for each processor
+unit: .venv/.dev .venv-release/.done ## Run only the tests of `make test`, with a worker for each processor
 	@$(BIN)/python -m compileall -q -j 0 src
 	$(BIN)/pytest $(PARALLEL) $(PYTEST_FLAGS)
 

@@ -44,10 +44,10 @@ def pytest_configure() -> None:
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
-    """Keep only a sample of the cases of tests with that mark, unless somebody has asked for tests by name."""
-    if IS_SOAK or config.getoption("keyword") or any("::" in each for each in config.args):
+    """Follow the marks `slow` and `sample`, unless somebody has named tests, files or directories."""
+    if IS_SOAK or config.getoption("keyword") or config.args_source is pytest.Config.ArgsSource.ARGS:
         return
-    left_out = set()
+    left_out = {item for item in items if item.get_closest_marker("slow")}
     for test, group in groupby(items, lambda item: item.nodeid.partition("[")[0]):
         cases = list(group)
         if mark := cases[0].get_closest_marker("sample"):

@@ -13,7 +13,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from tests.support.examples import IS_SOAK, only_in_soak
+from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import ForkedProcess, run_mynode, running_node
 from tests.support.source_server import SourceServer, eventually, run, source_server
 
@@ -97,6 +97,7 @@ async def test_the_page(server: SourceServer, node: str, tmp_path: Path) -> None
     assert next(steps, None) is None
 
 
+@pytest.mark.slow
 async def test_refusals_are_listed_first_and_the_rest_is_moved_whole(server: SourceServer, node: str) -> None:
     run(server.url(), "CREATE DATABASE rich TEMPLATE template0 LOCALE_PROVIDER icu ICU_LOCALE 'de'")
     run(
@@ -135,7 +136,7 @@ async def test_refusals_are_listed_first_and_the_rest_is_moved_whole(server: Sou
     assert run(new.replace("mynode@", "app:x@"), "SHOW search_path") == [('"My s", public',)]
 
 
-@only_in_soak
+@pytest.mark.slow
 async def test_an_interrupted_import_goes_on_or_is_aborted(server: SourceServer, node: str, tmp_path: Path) -> None:
     run(server.url(), "CREATE DATABASE cut")
     run(old := server.url("cut"), *SHOP)
@@ -152,7 +153,7 @@ async def test_an_interrupted_import_goes_on_or_is_aborted(server: SourceServer,
     assert run(old, LEFT_BEHIND) == run(new, "SELECT * FROM mynode_subscriptions") == []
 
 
-@only_in_soak
+@pytest.mark.slow
 async def test_a_difference_is_reported(server: SourceServer, node: str, tmp_path: Path) -> None:
     run(server.url(), "CREATE DATABASE differs")
     run(old := server.url("differs"), *SHOP)
@@ -165,7 +166,7 @@ async def test_a_difference_is_reported(server: SourceServer, node: str, tmp_pat
     assert "the source's schema has changed" in said
 
 
-@only_in_soak
+@pytest.mark.slow
 async def test_a_failed_copy_goes_on_with_a_new_snapshot(server: SourceServer, node: str) -> None:
     run(server.url(), "CREATE DATABASE again")
     run(old := server.url("again"), *SHOP, "CREATE TABLE words (word text PRIMARY KEY)")

@@ -10,7 +10,6 @@ from pathlib import Path
 import pytest
 
 from tests.support import machines
-from tests.support.examples import IS_SOAK
 
 ROOT = Path(__file__).parents[2]
 NODES = ("db1", "db2", "db3")
@@ -47,8 +46,7 @@ def test_the_tutorial(tmp_path: Path) -> None:
 
 
 @pytest.mark.skipif(shutil.which("psql") is None, reason="psql is not installed")
-@pytest.mark.may_skip
-@pytest.mark.skipif(not IS_SOAK, reason="it takes half a minute; `make soak` runs it")
+@pytest.mark.slow
 def test_the_transaction_of_the_readme_outlives_every_node(tmp_path: Path) -> None:
     readme = (ROOT / "README.md").read_text("utf-8")
     (table,) = re.findall(r'\$ (mynode sql -c ".*?")\n', readme, re.DOTALL)

@@ -61,6 +61,7 @@ async def kill_all(cluster: InProcessCluster, leader: NodeId) -> None:
     await cluster.start_all()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("break_", "limit_s"),
     [(kill_leader, 1.0), (kill_two, 1.0), (isolate, 1.5), (pause, 1.5), (fill_two, 0.5), (kill_all, 2.5)],

@@ -35,6 +35,7 @@ async def test_writes_share_an_entry_and_reads_share_a_fresh_view(short: list[st
         assert short.count(COUNT) == 2
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("clients", "at_leader"), [(16, True), (64, False), (64, True)])
 async def test_followers_take_turns_only_if_the_leader_has_many_clients(clients, at_leader, autojump_clock) -> None:
     async with crowd_on(5) as crowd:
@@ -276,6 +277,7 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         assert len(short) >= len(sessions)
 
 
+@pytest.mark.sample(9)
 @pytest.mark.parametrize(
     "script",
     [
@@ -321,7 +323,6 @@ async def test_replies_stay_in_order_for_a_client_that_reads_late(short: list[st
         "WITH n AS (INSERT INTO t VALUES (1) RETURNING id) SELECT * FROM n; WITH n AS (SELECT 1) SELECT * FROM n",
     ],
 )
-@pytest.mark.sample(15)
 async def test_a_transaction_gets_the_same_answers_alone(
     script: str, short: list[str], monkeypatch: pytest.MonkeyPatch, autojump_clock: MockClock
 ) -> None:

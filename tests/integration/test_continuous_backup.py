@@ -199,6 +199,7 @@ async def test_a_large_transaction_enters_the_backup_whole(site, autojump_clock,
     assert (rows, site.restored()) == ({0, 400}, await site.state())
 
 
+@pytest.mark.slow
 async def test_an_idle_cluster_uploads_nothing_and_files_are_merged(site, autojump_clock):
     for _ in range(30):
         await site.execute(CHANGES[1])

@@ -132,6 +132,7 @@ async def test_draws_count_once_in_a_replay(nursery, autojump_clock):
             await second("ROLLBACK TO s")
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("order", [(0, 1, 2), (1, 2, 0)])
 async def test_one_of_the_runs_of_a_transaction_commits(nursery, autojump_clock, level, order):

@@ -38,6 +38,7 @@ async def test_temporary_rows_leave_room_for_row_locks(nursery, autojump_clock, 
         assert await user("COMMIT") == []
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("key", ["PRIMARY KEY (tenant, id)", "UNIQUE (tenant, id)"])
 @pytest.mark.parametrize("level", WEAKER)
 async def test_commit_of_many_deletes_looks_at_each_new_child_once(nursery, autojump_clock, monkeypatch, level, key):

@@ -54,6 +54,7 @@ async def race(writer, reader, query, begin="BEGIN"):
     return answers
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("clause", ["WHERE id = 2 FOR UPDATE NOWAIT", "WHERE id < 3 FOR UPDATE SKIP LOCKED"])
 async def test_while_the_leader_doubts_a_batch(nursery, autojump_clock, doubting_leader, clause):
     async with users(nursery, *TABLE, level="serializable") as (_, (holder, writer, reader)):

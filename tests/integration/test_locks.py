@@ -60,6 +60,7 @@ async def test_locks_hold_for_many_rows_in_sub_queries_and_in_views(nursery, aut
         assert await waiting.result() == []
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     ("query", "free"),
     [
@@ -154,6 +155,7 @@ async def test_a_table_keeps_its_columns_for_a_transaction_that_has_queried_it(n
         assert await waiting.result() == []
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 @pytest.mark.parametrize("rows", [0, 3, 500])
 async def test_truncate_waits_for_writers_and_removes_their_rows(nursery, autojump_clock, level, rows):
@@ -457,6 +459,7 @@ async def test_a_holder_that_is_cut_off_loses_its_locks_but_no_update_is_lost(nu
         assert await c("SELECT n FROM t WHERE id = 1") == [12]
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ"])
 @pytest.mark.parametrize("lock", ["LOCK TABLE t IN EXCLUSIVE MODE", "LOCK t IN SHARE MODE", "DO 'BEGIN LOCK t; END'"])
 async def test_a_lost_table_lock_fails_the_commit_that_relied_on_it(nursery, autojump_clock, level, lock):

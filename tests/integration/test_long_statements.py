@@ -53,6 +53,7 @@ async def test_a_long_statement_is_worked_on_beside_the_others() -> None:
         nursery.cancel_scope.cancel()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("sql", "error"),
     [

@@ -101,6 +101,7 @@ async def test_the_members_must_fit_into_a_checkpoint(autojump_clock: MockClock,
             assert check_disk(cluster.disks[node_id]).problems == []
 
 
+@pytest.mark.slow
 async def test_from_one_node_to_seven_and_back_under_load(autojump_clock: MockClock) -> None:
     async with cluster_of(1) as cluster:
         for node_id in range(2, 8):

@@ -42,8 +42,8 @@ CHANGES = [
 ]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(("set_up", "change", "statement", "answer"), CHANGES)
-@pytest.mark.sample(6)
 async def test_a_query_notices_the_change(nursery, autojump_clock, set_up, change, statement, answer):
     async with users(nursery, *SCHEMA, *set_up, level="serializable") as (_, (admin, *others)):
         for ann, modes in zip(others, ("", "ISOLATION LEVEL REPEATABLE READ, READ ONLY"), strict=True):

@@ -696,6 +696,7 @@ async def test_prepare_keeps_its_constants_after_a_similar_query(url: str) -> No
     assert await in_thread(work) == [(1,)]
 
 
+@pytest.mark.slow
 async def test_a_value_over_the_limit_leaves_the_connection_usable(url: str) -> None:
     def work() -> object:
         with psycopg.connect(url, autocommit=True) as connection:

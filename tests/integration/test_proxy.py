@@ -18,6 +18,7 @@ LONGEST_PAUSE_S = {"kill": 2.5, "hang up": 1, "freeze": 4, "cut off": 4, "stop":
 READ_COMMITTED = "BEGIN ISOLATION LEVEL READ COMMITTED"
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("route", ["leader", "followers"])
 @pytest.mark.parametrize("fault", FAULTS)
 async def test_a_session_and_its_transaction_go_on(nursery, autojump_clock, fault, route):
@@ -55,6 +56,7 @@ async def test_a_session_and_its_transaction_go_on(nursery, autojump_clock, faul
         assert it.proxy.upstreams[""].nodes.budget.left_bytes == ALL_JOURNALS_BYTES
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("fault", ["kill", "freeze", "hang up"])
 @pytest.mark.parametrize("is_explicit", [False, True])
 async def test_a_write_in_flight_takes_effect_once(nursery, autojump_clock, fault, is_explicit):
@@ -176,6 +178,7 @@ async def test_a_transaction_beyond_the_journal_fails(nursery, autojump_clock, m
         assert it.proxy.counters.unreplayable == 1
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("begin", ["SELECT 1", READ_COMMITTED])
 async def test_a_result_in_progress_continues_from_the_same_version(nursery, autojump_clock, begin):
     async with proxied(nursery, *TABLE, "INSERT INTO t (n) SELECT generate_series(1, 99)") as it:
@@ -239,6 +242,7 @@ async def test_without_a_majority_statements_wait_and_then_fail(nursery, autojum
         assert await idle("SELECT pg_advisory_lock(1)") == [""]
 
 
+@pytest.mark.slow
 async def test_a_vanished_proxy_frees_its_locks_and_temporary_tables(nursery, autojump_clock):
     async with proxied(nursery, *TABLE) as it:
         holder, writer, b = await it.at("followers"), await it.at("followers"), await it.at("leader")
@@ -338,6 +342,7 @@ async def test_a_statement_that_uses_a_replication_slot_never_runs_twice(nursery
         assert (await running.result(3), a.closed) == ("40003", "40003")
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("level", ["REPEATABLE READ", "SERIALIZABLE"])
 async def test_a_transaction_that_reads_first_is_replayed_twice_and_commits(nursery, autojump_clock, level):
     async with proxied(nursery, *TABLE, "CREATE TABLE other (n integer)") as it:

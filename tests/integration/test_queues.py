@@ -41,6 +41,7 @@ async def test_single_statements_share_an_entry(sql, short, autojump_clock):
         assert await crowd.other.execute("SELECT min(id) FROM t WHERE n = 0") == [(5,)]
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("mode", ["UPDATE", "KEY SHARE"])
 @pytest.mark.parametrize("sql", TAKERS)
 async def test_a_batch_skips_what_another_node_holds(sql, mode, autojump_clock):

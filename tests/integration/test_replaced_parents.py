@@ -34,6 +34,7 @@ async def test_new_child_waits_for_a_replaced_parent(nursery, autojump_clock, sq
         assert (await user("COMMIT"), await child.result(), await user("TABLE c")) == ([], [], [(7, 1)])
 
 
+@pytest.mark.sample(3)
 @REPLACING
 @pytest.mark.parametrize("begin", [(), ("BEGIN",)], ids=["alone", "in_block"])
 async def test_action_reaches_an_uncommitted_child(nursery, autojump_clock, begin, sql, children):

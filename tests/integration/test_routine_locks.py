@@ -18,6 +18,7 @@ def attempt(work, condition="lock_not_available"):
     return f"{work}; RETURN 'done'; EXCEPTION WHEN {condition} THEN RETURN SQLSTATE;"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("level", ["read committed", "repeatable read", "serializable"])
 async def test_a_handler_catches_the_end_of_a_wait(nursery, autojump_clock, level):
     works = ["UPDATE t SET n = 0", "PERFORM FROM t FOR SHARE", "LOCK t", "ALTER TABLE t ADD note text"]

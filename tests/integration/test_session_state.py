@@ -126,6 +126,7 @@ def _long_pauses(monkeypatch: pytest.MonkeyPatch) -> Iterator[None]:
         yield
 
 
+@pytest.mark.sample(4)
 @pytest.mark.usefixtures("_long_pauses")
 @pytest.mark.parametrize(
     ("settings", "timeout_s", "is_done"),

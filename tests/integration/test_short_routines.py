@@ -69,6 +69,7 @@ async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock
         assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("then", "shares"),
     [
@@ -205,6 +206,7 @@ async def test_a_query_sees_the_newest_body_of_its_function(short, autojump_cloc
         assert short.count("SELECT f()") == 4
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["triggers", *MORE_SCRIPTS * IS_SOAK])
 async def test_the_golden_scripts_answer_as_they_do_alone(short, name, monkeypatch, autojump_clock) -> None:
     blocks = (SCRIPTS / f"{name}.txt").read_text().split("\n\n")

@@ -169,6 +169,7 @@ async def test_the_past_comes_with_a_snapshot(autojump_clock: MockClock) -> None
             assert await reader.execute(f"SELECT id, value FROM t AS OF SYSTEM TIME {at} ORDER BY id") == rows
 
 
+@pytest.mark.slow
 async def test_a_cluster_restarts_with_cut_logs(autojump_clock: MockClock) -> None:
     async with small_logs(3) as cluster:
         for round_ in range(3):
@@ -198,6 +199,7 @@ async def test_a_part_that_nobody_goes_on_with_is_deleted(
         assert not any(map(is_part, disk.list()))
 
 
+@pytest.mark.slow
 async def test_the_log_on_disk_stays_bounded_under_load(autojump_clock: MockClock) -> None:
     async with small_logs(4) as cluster:
         sizes: list[int] = []
@@ -234,6 +236,7 @@ async def a_node_behind_the_cut(cluster: InProcessCluster) -> NodeId:
     return down
 
 
+@pytest.mark.slow
 async def test_power_loss_of_the_receiver_at_any_operation(autojump_clock: MockClock) -> None:
     """At any operation of its disk: `make test` tries a quarter of them."""
     parts, installs = 0, 0
@@ -265,6 +268,7 @@ async def test_power_loss_of_the_receiver_at_any_operation(autojump_clock: MockC
     assert installs >= 1, "the power went in the middle of an install"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("both", [False, True])
 async def test_the_sender_dies_in_the_middle_of_a_transfer(autojump_clock: MockClock, both: bool) -> None:
     async with small_logs(7) as cluster:
@@ -283,6 +287,7 @@ async def test_the_sender_dies_in_the_middle_of_a_transfer(autojump_clock: MockC
         await assert_all_agree(cluster, 65, value=HUGE)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("failing", [Operation.CREATE, Operation.RENAME])
 async def test_a_snapshot_waits_for_room_for_its_name(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch, failing: Operation

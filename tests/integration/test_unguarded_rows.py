@@ -20,6 +20,7 @@ def book(number, start):
     return f"INSERT INTO booking VALUES ({number}, '[{start},{start + 5})')"
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("level", LEVELS)
 @pytest.mark.parametrize("in_block", [False, True], ids=["beside_a_statement", "beside_a_commit"])
 async def test_exclusion_constraint_in_a_batch(nursery, autojump_clock, level, in_block):
@@ -82,6 +83,7 @@ async def test_new_reference_of_a_row_that_gets_another_key(nursery, autojump_cl
         assert (await user(sql), await user("SELECT id FROM c WHERE f = 99")) == ("23503", [])
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("begin", [(), ("BEGIN",)], ids=["alone", "in_block"])
 @pytest.mark.parametrize("sql", ["SELECT '{1}'::d[]", "SELECT ROW(1)::pair", "SELECT put()"])
 async def test_plain_query_cannot_write(nursery, autojump_clock, begin, sql):

@@ -56,6 +56,7 @@ WAITS = [
 RESET = "TRUNCATE t, child, late, parts", *(sql for sql in TABLES if sql.startswith("INSERT"))
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("level", "begin"), WAYS)
 async def test_an_answer_waits_for_the_transaction_that_changes_it(nursery, autojump_clock, level, begin):
     async with users(nursery, *TABLES, level=level) as (_, (a, b, c)):
@@ -103,6 +104,7 @@ async def test_a_routine_waits_before_it_catches_a_duplicate_or_a_timeout(nurser
         assert await waiting.result() == ["done"]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(("level", "begin"), [*WAYS, ("read committed", ())])
 async def test_a_write_also_waits_for_rows_that_it_does_not_write(nursery, autojump_clock, level, begin):
     set_up = (
@@ -159,6 +161,7 @@ async def test_too_many_skipped_rows_wait_for_all_who_delete(nursery, autojump_c
         assert await waiting.result() == [1]
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("level", "begin", "sees"),
     [
@@ -184,6 +187,7 @@ async def test_lock_table_stops_the_queries_of_transactions(nursery, autojump_cl
         assert await waiting.result() == sees
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("level", "begin", "sees"),
     [

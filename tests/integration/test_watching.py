@@ -74,6 +74,7 @@ def test_a_running_statement_can_be_cancelled(node: str) -> None:
         assert other.execute("CANCEL 1000000").fetchone() == (False,)
 
 
+@pytest.mark.slow
 def test_slow_statements_are_logged(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setenv("MYNODE_LOG_MIN_DURATION_MS", "0")
     monkeypatch.setenv("MYNODE_LOG_FORMAT", "json")

@@ -260,9 +260,9 @@ class Run:
                 await cluster.nodes[leader].transfer_leadership(other)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", seeds(6))
 @pytest.mark.parametrize("topic", TOPICS)
-@pytest.mark.sample(5)
 async def test_constraints_hold(nursery, autojump_clock, topic, seed):
     run, cuts = Run(topic, Random(f"{topic} {seed}")), seed % 2 == 1
     async with users(nursery, *lines(TOPICS[topic][0])) as (cluster, (auditor, *_)):

@@ -66,6 +66,7 @@ def test_the_nodes_of_a_deposed_leader_read_nothing_old(size: int) -> None:
         schedule.finish()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("size", [3, 5] if IS_SOAK else [3])
 def test_everything_happens_within_a_few_schedules(size: int) -> None:
     """Every event of a core, every message, every action of the schedules; every effect but those of lies."""

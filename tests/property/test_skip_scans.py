@@ -160,9 +160,9 @@ def kinds_of(plan):
     return [kind for kind in ("Merged Across", "First of Each", "Index Only") if kind in plan]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_partitioned", [False, True])
 @pytest.mark.parametrize("group", range(40 if IS_SOAK else 1))
-@pytest.mark.sample(1)
 def test_the_rows_are_those_of_a_table_without_indexes(group, is_partitioned, monkeypatch):
     monkeypatch.setattr("mynode.sql.optimizer.paths.costs.RUN", 0)  # Even small partitions merge their ranges.
     used = Counter()

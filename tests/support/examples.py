@@ -14,11 +14,6 @@ CHARACTERS: Final = st.characters(exclude_categories=["Cs"])
 """All that UTF-8 can encode. That is the default of `st.text` too, but it takes seconds to find by trying each one."""
 
 
-def only_in_soak[Test](test: Test) -> Test | None:
-    """A decorator for a test that `make test` has no time for."""
-    return test if IS_SOAK else None
-
-
 def examples(count: int, **others: Any) -> settings:
     """Settings of a property test that tries `count` cases in `make test`."""
     return settings(max_examples=count * (180 if IS_SOAK else 1), deadline=None, **others)

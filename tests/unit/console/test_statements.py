@@ -152,6 +152,7 @@ async def test_the_box_leaves_a_node_that_is_cut_off(nursery, autojump_clock):
         assert (await in_transaction.outcome(within_s=15), in_transaction.known["transaction"]) == ("57P03", "failed")
 
 
+@pytest.mark.slow
 async def test_a_long_statement_runs_alone_until_it_is_cancelled(nursery, autojump_clock):
     async with opened(nursery) as (cluster, (_, other, _), page):
         page.node = cluster.address(other)

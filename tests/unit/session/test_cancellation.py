@@ -133,6 +133,7 @@ def prepare(database: SessionDatabase, sql: str) -> None:
     database.engine.prepare(database.engine.parse(sql), database.machine.view())
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("form", "item", "separator"),
     [
@@ -183,8 +184,8 @@ def undo(session: LocalSession, name: str) -> None:
     session.execute("DROP INDEX IF EXISTS t_b" if name == "index" else "ROLLBACK")
 
 
+@pytest.mark.sample(6)
 @pytest.mark.parametrize("name", STATEMENTS)
-@pytest.mark.sample(15)
 def test_little_is_done_between_two_chances_to_pause(name: str, monkeypatch: pytest.MonkeyPatch) -> None:
     divisor = 3 if name in WRITES and not IS_SOAK else 1
     database = with_rows(ROWS // divisor)

@@ -153,6 +153,7 @@ def test_a_plan_follows_the_temporary_type_of_another_session(sessions) -> None:
     assert mine.answer("SELECT f(-1)").error.sqlstate == "23514"
 
 
+@pytest.mark.slow
 def test_plans_for_dropped_temporary_tables_are_freed() -> None:
     database = SessionDatabase()
     database.session().execute(COUNTED)
@@ -257,8 +258,8 @@ def answers(seed):
             yield sql, answer.error.message if answer.error else answer.rows
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(50 if IS_SOAK else 2))
-@pytest.mark.sample(1)
 def test_routines_answer_as_if_they_were_planned_after_every_change(seed, monkeypatch) -> None:
     lasting = list(answers(seed))
     monkeypatch.setattr(Reliance, "holds_in", lambda self, catalog: self.version == catalog.version)

@@ -48,6 +48,7 @@ def test_a_change_that_would_break_the_view_is_refused(run, query, change):
     assert run("TABLE w")
 
 
+@pytest.mark.sample(20)
 @pytest.mark.parametrize(
     ("query", "change"),
     [
@@ -220,6 +221,7 @@ def test_a_row_that_is_cast_follows_its_own_table(run, row):
         assert run("TABLE w") == [(text, "(3,4,)")]
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize(
     "changes", [("ADD z INT", "DROP z"), ("ADD z JSON", "ADD n INT"), ("RENAME a TO z", "ADD a INT")]
 )
@@ -245,6 +247,7 @@ def test_aliases_and_joins_keep_their_columns(run, query, changes):
         assert run("TABLE w") == run(run("SELECT pg_get_viewdef('w')")[0][0]) == rows
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("changes", [("t ADD z INT", "u ADD z INT"), ("t ADD x INT, ADD y INT", "u DROP a")])
 @pytest.mark.parametrize(
     "query",

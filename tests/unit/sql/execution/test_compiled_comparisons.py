@@ -38,6 +38,7 @@ def check(database, condition, parameters, expected):
         assert found == [(at,) for at, truth in enumerate(expected) if truth is wanted]
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("type_", VALUES)
 def test_lists(type_):
     database, values = table_of(type_)

@@ -31,6 +31,7 @@ def database():
     return database
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     "query",
     [

@@ -87,6 +87,7 @@ def effects(database: SqlDatabase, sql: str, before: str | None = None) -> tuple
     return answer, transaction.reads, transaction.writes.values, notes.wanted, notes.skipped
 
 
+@pytest.mark.sample(18)
 @pytest.mark.parametrize("before", [None, "UPDATE {} SET state = nullif('new', state) WHERE id IN (9, 10, 700)"])
 @pytest.mark.parametrize("sql", TAKERS + INDEX_TAKERS + OTHERS)
 def test_it_changes_no_answer_read_or_lock(sql, before, monkeypatch):

@@ -67,6 +67,7 @@ def _small_steps(monkeypatch):
     monkeypatch.setattr("mynode.sql.execution.windows._AT_ONCE", 100)
 
 
+@pytest.mark.sample(10)
 @pytest.mark.parametrize("sql", IN_THE_SAME_ORDER + IN_ANY_ORDER)
 def test_the_result_is_the_same(database, sql):
     collect = list if sql in IN_THE_SAME_ORDER else Counter

@@ -20,12 +20,12 @@ def database():
     return SqlDatabase.after(SCHEMA.split(";"))
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("work_bytes", [30_000, 10**8])
 @pytest.mark.parametrize("way", [nullcontext, vectors_everywhere])
 @pytest.mark.parametrize(
     "order", ["few", "many", "many DESC", "rare", "rare DESC", "n DESC", "word", "few DESC, many", "many + 0, few"]
 )
-@pytest.mark.sample(12)
 def test_the_rows_are_those_of_a_whole_sort(database, way, work_bytes, order):
     ranks = database.rows(f"SELECT rank() OVER (ORDER BY {order}), id FROM t")
     own = database.copy()

@@ -58,6 +58,7 @@ def blocks(session: LocalSession, sql: str, errors: Sequence[str] = (), times: i
     return all(turn_s > 0.02 and turn_s > limit_s() for turn_s in turns)
 
 
+@pytest.mark.slow
 def test_every_function_pauses() -> None:
     session = SessionDatabase().session()
     calls = [f"SELECT {call} IS NULL" for call in largest_calls(Random(1), 4 * MIB, 1)]
@@ -112,8 +113,8 @@ LONG_LITERALS = {
 }
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("name", LONG_LITERALS)
-@pytest.mark.sample(4)
 def test_long_literals_are_read_with_pauses(name: str) -> None:
     session = SessionDatabase().session()
     sql = f"SELECT {LONG_LITERALS[name]} IS NULL"

@@ -233,6 +233,7 @@ def test_an_exists_with_a_limit_in_a_parameter_becomes_a_join():
         database.execute(query, (-1,))
 
 
+@pytest.mark.slow
 def test_arrays_in_an_or_are_looked_up_unless_they_are_long():
     database = jobs()
     database.execute("INSERT INTO job SELECT g, g, 'done' FROM generate_series(1501, 30000) g")

@@ -70,6 +70,7 @@ def test_a_loop_keeps_its_rows_across_commits(session, query):
     assert session.execute("SELECT count(*), max(n) FROM log") == [(3, TOTAL)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     "statements",
     [

@@ -64,8 +64,8 @@ def first_outcome(database, text, *parameters):
     return outcome(fresh, text, *parameters)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("statement", STATEMENTS)
-@pytest.mark.sample(5)
 def test_earlier_parameters_do_not_change_an_outcome(database, statement):
     random, text = Random(1), statement.format("$1", "$2", "$3", "$4")
     for _ in range(1_000 if IS_SOAK else 60):
@@ -73,8 +73,8 @@ def test_earlier_parameters_do_not_change_an_outcome(database, statement):
         assert outcome(database, text, *parameters) == first_outcome(database, text, *parameters), parameters
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("statement", STATEMENTS)
-@pytest.mark.sample(5)
 def test_earlier_literals_do_not_change_an_outcome(database, statement):
     random = Random(1)
     for _ in range(1_000 if IS_SOAK else 60):

@@ -296,8 +296,8 @@ def test_the_unit_of_an_interval_comes_from_its_column(database) -> None:
     assert database.rows("SELECT time::text FROM stay ORDER BY id") == [("00:01:00",), ("00:02:00",), ("00:03:00",)]
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize("path", SCRIPTS if IS_SOAK else SCRIPTS[::12], ids=lambda path: path.stem)
-@pytest.mark.sample(6)
 def test_the_golden_scripts_answer_the_same_with_parameters(path, monkeypatch) -> None:
     """Only a value that does not fit its column has no position in the error, as in PostgreSQL."""
     parse = engine.SqlEngine.parse

@@ -131,6 +131,7 @@ def check(seed, count):
             assert all(each == expected or type(each) is type(expected) is str for each in found), sql
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_expressions(seed, monkeypatch):
     for name in ("scan._RUN", "fields._DECODED_ROWS", "scan.BATCH_ROWS"):
@@ -193,6 +194,7 @@ MEMBERS = ("-> 'a'", "->> 'a'", "-> 'a' -> 'b'", "-> 'a' ->> 'b'", "->> 'é'", "
 MEMBERS += ("#> '{a,c,0}'", "#> '{1}'", "-> 'a' -> 'c' ->> 0", "->> '\"'", "-> NULL::text", "#> '{a,NULL}'", "->> ''")
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("type_", ["json", "jsonb"])
 @pytest.mark.parametrize("more", ["", ", '[0, 1]'", """, '{"a": 1}'""", """, '{"a": "' || lpad('', 300000) || '"}'"""])
 def test_members_of_documents(type_, more):

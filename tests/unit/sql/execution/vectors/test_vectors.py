@@ -186,6 +186,7 @@ def decodings(monkeypatch):
     return calls
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("sql", QUERIES)
 def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
@@ -200,8 +201,8 @@ def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
             assert not disk.open_files
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("sql", IN_ANOTHER_ORDER)
-@pytest.mark.sample(12)
 def test_the_rows_are_the_same(loaded, decodings, monkeypatch, sql):
     monkeypatch.setattr(COLUMN_CACHE, "limit_bytes", 0)
     monkeypatch.setattr("mynode.sql.execution.vectors.columns.PYTHON_ROWS", 25)
@@ -214,6 +215,7 @@ def test_the_rows_are_the_same(loaded, decodings, monkeypatch, sql):
         assert not disk.open_files
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("source", ["t", "generate_series(1, 30000) n"])
 def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
     database = SqlDatabase()
@@ -227,6 +229,7 @@ def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
         assert database.rows(f"SELECT length(string_agg(n::text, ',')) FROM {source}") == [(168_893,)]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("most_runs", "is_merged"), [(64, True), (4, False), (2, False)])
 @pytest.mark.parametrize(
     "rest",
@@ -241,7 +244,6 @@ def test_one_group_can_be_larger_than_the_memory(monkeypatch, source):
         "price * 3, zoned DESC LIMIT 170 OFFSET 5",
     ],
 )
-@pytest.mark.sample(6)
 def test_runs_are_merged_into_the_same_order(loaded, monkeypatch, rest, most_runs, is_merged):
     sql, merges, merged = f"SELECT * FROM t ORDER BY {rest}", [], runs.Runs.merged
     expected = answer(twin(loaded), sql)
@@ -375,8 +377,8 @@ TIMES = (
 )
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("zone", ["UTC", "America/St_Johns", "Australia/Lord_Howe", "Europe/Amsterdam"])
-@pytest.mark.sample(2)
 def test_functions_of_times_have_the_same_results(zone, monkeypatch):
     """The times lie around changes of the zones' offsets, some of which are at midnight or not whole minutes."""
     monkeypatch.setattr("mynode.sql.execution.vectors.scan.BATCH_ROWS", 2**16)
@@ -751,6 +753,7 @@ def test_what_comes_from_the_cache_is_in_the_read_set(long, written, commits):
     assert long.commit(transaction) is commits
 
 
+@pytest.mark.slow
 def test_small_tables_do_not_load_numpy():
     program = """if True:
         import sys
@@ -762,6 +765,7 @@ def test_small_tables_do_not_load_numpy():
     assert subprocess.run([sys.executable, "-c", program], check=False).returncode == 0
 
 
+@pytest.mark.slow
 def test_the_first_columns_that_a_process_adds_to_a_plan_are_not_taken_for_keys():
     program = """if True:
         from tests.support.sql_database import SqlDatabase
@@ -773,6 +777,7 @@ def test_the_first_columns_that_a_process_adds_to_a_plan_are_not_taken_for_keys(
     assert subprocess.check_output([sys.executable, "-c", program], text=True) == "[('699',), ('1399',)]\n"
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("sql", "expected"),
     [

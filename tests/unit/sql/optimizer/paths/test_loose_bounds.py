@@ -86,6 +86,7 @@ def test_a_parameter_decides_in_each_execution(database, pattern, has_range):
     assert ("Index Cond" in str(found)) is has_range
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("zone", "day"),
     [
@@ -238,6 +239,7 @@ def test_labels_are_looked_up_in_their_declared_order(condition):
         check_against_scan(database, "{} >= $1::text::level", "level", "plain", (label,))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "index", ["ALTER TABLE t ADD PRIMARY KEY (net)", "CREATE INDEX ON t USING gist (net inet_ops)"]
 )

@@ -51,6 +51,7 @@ def fetched(database, sql):
     return database.rows(sql), max(map(int, counts))
 
 
+@pytest.mark.sample(11)
 @pytest.mark.parametrize("form", FORMS)
 @pytest.mark.parametrize(
     "sql",
@@ -131,6 +132,7 @@ def test_a_view_computes_nothing_for_the_rows_that_a_join_rejects(database, sour
     assert database.rows(sql) == [(1,), (1,)]
 
 
+@pytest.mark.slow
 def test_a_page_is_a_part_of_the_whole_result(database):
     random = Random(1)
     for _ in range(2000 if IS_SOAK else 60):
