@@ -240,7 +240,7 @@ class SessionData:
         self.own_names = _NO_NAMES
         self.cursors = Cursors()
         self.descriptions: dict[str, tuple[str, Description]] = {}
-        """By name, each PREPARE that has run on this node, with its columns; see `prepared_statements`."""
+        """By name, each PREPARE that has run on this node, with its types; see `prepared_statements`."""
         self.last_numbers: dict[int, int] = {}
         self.segment: Segment | None = None
         self.temporary: str | None = None

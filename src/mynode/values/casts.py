@@ -279,7 +279,7 @@ def _with_integers() -> Iterator[Cast]:
     """The casts between integers and other types."""
     for type_ in INTEGERS:
         yield Cast(type_, NUMERIC, CastLevel.IMPLICIT, Decimal)
-        yield Cast(type_, REAL, CastLevel.IMPLICIT, to_real)
+        yield Cast(type_, REAL, CastLevel.IMPLICIT, _bigint_to_real if type_ is BIGINT else to_real)
         yield Cast(type_, FLOAT, CastLevel.IMPLICIT, float)
         yield Cast(type_, OID, CastLevel.IMPLICIT, check_oid)
         yield Cast(type_, BOOLEAN, CastLevel.EXPLICIT, bool)
@@ -331,6 +331,10 @@ def _from_document(value: Jsonb, target: SqlType, convert: Converter) -> Value:
         shown = "numeric" if kind == "number" else kind
         raise InvalidParameterValueError(f"cannot cast jsonb {shown} to type {target}")
     return value.text == "true" if target is BOOLEAN else convert(Decimal(value.text))
+
+
+def _bigint_to_real(value: int) -> float:
+    return nearest_real(float(value), str(value))
 
 
 def _numeric_to_real(value: Decimal) -> float:

@@ -193,3 +193,13 @@ SELECT sql_error_code FROM pg_input_error_info('=r/nobody_at_all', 'pg_catalog.a
 CREATE SEQUENCE counter START 4
 SELECT * FROM pg_get_sequence_data('counter')
 --> [4|f]
+
+-- A float lies halfway between two REALs, and a sum of finite numbers overflows.
+SELECT n::real, (n - 1)::real, (-n)::real FROM (VALUES (9007199791611905::bigint)) AS t (n)
+--> [9.0072e+15|9.007199e+15|-9.0072e+15]
+SELECT float8_accum('{1,1e308,0}', 1e308)
+--> ERROR 22003
+SELECT var_pop(x) FROM (VALUES (1e308::float8), (1e308)) AS t (x)
+--> ERROR 22003
+SELECT var_pop(x) FROM (VALUES ('infinity'::float8), (1), (2)) AS t (x)
+--> [NaN]

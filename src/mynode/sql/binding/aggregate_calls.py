@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from mynode.base.sql_errors import (
     InvalidColumnReferenceError,
@@ -30,9 +30,6 @@ from mynode.values.types import ANY, BYTEA, CIDR, INET, INTEGER, JSON, JSONB, TE
 lazy from mynode.sql.collations import api as collations
 lazy from mynode.sql.routines import api as routines
 lazy from mynode.sql.sql_json import api as sql_json
-
-if TYPE_CHECKING:
-    pass
 
 GROUPING: Final = Function("grouping", (ANY,), INTEGER, lambda *_: 0, variadic=True)
 """Stands for `GROUPING(a, b)` until the grouping sets are known (see `planning.grouping`)."""

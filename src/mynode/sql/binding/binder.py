@@ -486,9 +486,11 @@ class Binder:
             return values
 
         def cells(node: ast.Expression | ast.Default) -> Sequence[ast.Expression | ast.Default]:
-            if not isinstance(node, ast.WholeRow) or not (fields := self.row_to_take_apart(node).type.fields):
+            if not isinstance(node, ast.WholeRow):
                 return (node,)
-            return [ast.ColumnReference(node.table, name, node.position) for name, _ in fields]
+            if (row := self.row_to_take_apart(node).type).oid == RECORD.oid and not row.fields:
+                raise FeatureNotSupportedError(f"{node.table}.* has no columns for VALUES", position=node.position)
+            return [ast.ColumnReference(node.table, name, node.position) for name, _ in row.fields] or (node,)
 
         rows = tuple(tuple(each for node in row for each in cells(node)) for row in values.rows)
         note_meaning(values, spread := replace(values, rows=rows))

@@ -37,6 +37,7 @@ from mynode.values.rules import Rules, differing, own_rules
 from mynode.values.time_units import unit_named
 from mynode.values.time_zones import zone_named
 from mynode.values.types import (
+    BIGINT,
     BPCHAR,
     CIDR,
     FIXED_COLLATIONS,
@@ -231,7 +232,7 @@ def _reads_real(node: Expression) -> bool:
         return False
     given = (part.base for each in node.arguments for part in each.type.parts()) if isinstance(node, Call) else ()
     return isinstance(node, Constant) or any(
-        each is NUMERIC or each in TEXTS or each is BPCHAR or each is JSONB for each in given
+        each in (NUMERIC, BIGINT, BPCHAR, JSONB) or each in TEXTS for each in given
     )
 
 

@@ -51,8 +51,8 @@ def add_floats(state: Floats, values: Sequence[float]) -> Floats:
             differences += step * step / (count * (count - 1))
         elif not math.isfinite(value):
             differences = math.nan
-    if math.isinf(differences) or (math.isinf(total) and not math.isnan(differences)):
-        if all(map(math.isfinite, values)):
+    if not (math.isfinite(total) and math.isfinite(differences)):
+        if all(map(math.isfinite, (*state, *values))):
             raise NumericOutOfRangeError("value out of range: overflow")
         differences = math.nan
     return count, total, differences
