@@ -3,8 +3,8 @@
 BIN := .venv/bin
 MYPY := $(BIN)/mypy
 # Each worker begins with a stretch of neighbouring tests, so one of them runs the clusters, one after another.
-# A spare worker would fill their pauses, but processes that share a core need a tenth more of its time.
-PARALLEL := --numprocesses auto --maxprocesses 8 --dist worksteal
+# A spare worker fills their pauses.
+PARALLEL := --numprocesses $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1) --maxprocesses 8 --dist worksteal
 PIP_INSTALL := $(BIN)/python -m pip install --quiet --disable-pip-version-check --constraint constraints.txt
 
 .DEFAULT_GOAL := help
@@ -51,7 +51,7 @@ lint: .venv/.dev ## Check style, types and layers
 	$(MYPY)
 	$(BIN)/lint-imports
 
-unit: .venv/.dev .venv-release/.done ## Run only the tests of `make test`, with a worker for each processor
+unit: .venv/.dev .venv-release/.done ## Run only the tests of `make test`, in parallel
 	@$(BIN)/python -m compileall -q -j 0 src
 	$(BIN)/pytest $(PARALLEL) $(PYTEST_FLAGS)
 

@@ -142,6 +142,7 @@ def lost_probes(monkeypatch):
     monkeypatch.setattr(LoadProbes, "holds_back", lambda *_: False)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.usefixtures("lost_probes")
 @pytest.mark.parametrize(("row", "key", "loser"), [(f"{ROWS}, -1", "t_pkey", 0), ("-1, 0", "t_u_key", 1)])
 async def test_of_a_load_and_another_writer_of_its_key_the_second_commit_fails(autojump_clock, row, key, loser):
@@ -184,7 +185,7 @@ async def test_two_loads_of_one_table_with_different_keys_both_commit(autojump_c
         assert await one.execute(TOTALS) == [(2 * ROWS + 2,) * 2]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.slow
 @pytest.mark.parametrize("level", ["serializable", "read committed"])
 async def test_foreign_keys_hold_for_more_rows_than_their_notes_have_room_for(autojump_clock, level):
     async with three_nodes(level) as (_, one, _):
@@ -237,6 +238,7 @@ async def test_the_leader_does_not_fold_beside_a_session_that_makes_progress(aut
         assert not by_leader.is_set()
 
 
+@pytest.mark.slow
 async def test_the_leader_folds_what_a_dead_node_has_committed(autojump_clock, monkeypatch):
     async with three_nodes() as (cluster, one, other):
         victim = await cluster.leader() % 3 + 1
@@ -256,6 +258,7 @@ async def test_the_leader_folds_what_a_dead_node_has_committed(autojump_clock, m
         assert await SqlClient(cluster.nodes[victim]).execute(TOTALS) == [(ROWS - 1, 5)]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(("kind", "rows"), [(StageCommand, 0), (FoldCommand, ROWS)])
 async def test_a_cancelled_commit_says_what_has_happened(autojump_clock, monkeypatch, kind, rows):
     async with three_nodes() as (cluster, one, other):

@@ -221,6 +221,7 @@ async def test_a_leader_that_goes_hands_over(autojump_clock: MockClock) -> None:
             await cluster.nodes[last].change_members(MembershipChange(ChangeKind.REMOVE, last))
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("moment_s", [0.0, 0.001, 0.002, 0.003, 0.005])
 async def test_a_leader_killed_in_the_middle_of_a_change(moment_s: float, autojump_clock: MockClock) -> None:
     """The change is done or not; asked for again, it is done, and all nodes agree on it."""

@@ -588,6 +588,7 @@ DESCRIBING = (
 )  # fmt: skip
 
 
+@pytest.mark.slow
 @pytest.mark.skipif(shutil.which("psql") is None, reason="needs psql: apt install postgresql-client")
 async def test_psql_describes_the_schema(url: str, rewrite: bool) -> None:
     folder = Path(__file__).parents[1] / "scripts" / "psql"
@@ -726,6 +727,7 @@ async def test_a_stopping_server_answers_what_it_has_read_and_says_why_it_closes
     assert re.fullmatch(rb"C....CREATE TABLE\0Z....IE....SFATAL\0.*C57P01\0.*", received, re.DOTALL)
 
 
+@pytest.mark.slow
 async def test_asyncpg_passes_empty_lists_enums_and_rows(url: str) -> None:
     async def work() -> None:
         connection = await asyncpg.connect(url)

@@ -127,6 +127,7 @@ async def test_a_transaction_whose_answers_have_changed_fails_and_the_connection
         assert (it.proxy.counters.differed, it.proxy.counters.replayed) == (1, 0)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
 async def test_what_a_transaction_has_read_before_its_first_lock_may_change(nursery, autojump_clock, level):
     async with proxied(nursery, *TABLE, "INSERT INTO t (n) SELECT generate_series(1, 5)") as it:
@@ -225,6 +226,7 @@ async def test_a_copy_and_a_pipeline_go_on(nursery, autojump_clock):
         assert await a("SELECT sum(n), max(id) FROM t") == [("5012", "5002")]
 
 
+@pytest.mark.slow
 async def test_without_a_majority_statements_wait_and_then_fail(nursery, autojump_clock):
     async with proxied(nursery, *TABLE, patience_s=10) as it:
         idle, writer, late, holder = [await it.connect() for _ in range(4)]

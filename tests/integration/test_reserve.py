@@ -102,6 +102,7 @@ async def test_a_delete_may_change_more_leaves_than_the_reserve_holds(nursery, a
         assert not any(node.troubles for node in cluster.nodes.values())
 
 
+@pytest.mark.slow
 async def test_a_load_that_is_too_large_leaves_nothing_behind(nursery, autojump_clock):
     async with small_disks(nursery) as (_, (user, other, _)):
         assert await user(SHORT_ROWS.replace("200", "2000").replace("500", "7000")) == "53100"
@@ -175,6 +176,7 @@ async def test_one_small_disk_stops_only_its_node(nursery, autojump_clock, place
         await assert_alike(cluster)
 
 
+@pytest.mark.slow
 async def test_a_small_disk_decides_while_the_majority_needs_it(nursery, autojump_clock):
     async with small_disks(nursery, None, 6 * MIB, None) as (cluster, (user, _, other)):
         await cluster.kill(other.node)

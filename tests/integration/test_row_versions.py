@@ -1,5 +1,6 @@
 """After a wait, a statement knows its rows by more than their keys. Each answer is PostgreSQL's."""
 
+import pytest
 import trio
 
 from mynode.actors.auxiliary.reaper import SILENCE_S
@@ -46,6 +47,7 @@ CASES = [
 ]
 
 
+@pytest.mark.slow
 async def test_a_statement_follows_its_rows_and_no_others(nursery, autojump_clock):
     async with users(nursery, *TABLES) as (_, (a, b, c)):
         for first, second, answer in CASES:

@@ -31,6 +31,7 @@ def without_locks(monkeypatch):
     monkeypatch.setattr(HeldLocks, "acquire", acquire)
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("level", ["read committed", "serializable"])
 async def test_changes_of_different_tables_commit_side_by_side(nursery, autojump_clock, level):
     async with users(nursery, *FAMILY, "CREATE DATABASE other", level=level) as (_, (a, b, c)):

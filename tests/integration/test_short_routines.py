@@ -48,6 +48,7 @@ async def test_a_trigger_that_fails_leaves_nothing_in_its_batch(autojump_clock) 
         assert await crowd.other.execute("SELECT id FROM log ORDER BY id") == [(0,), (2,)]
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize("in_transaction", [False, True])
 @pytest.mark.parametrize(
     ("then", "kind", "options"),
@@ -69,7 +70,7 @@ async def test_a_trigger_that_needs_its_session_fires_once(short, autojump_clock
         assert await crowd.other.execute("SELECT id FROM log") == [(0,)]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("then", "shares"),
     [
@@ -102,6 +103,7 @@ async def test_notices_and_errors_of_a_trigger_are_the_same_in_a_batch(monkeypat
     assert in_batch == await answers()
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("fails", "succeeds"), [("CALL take(0)", "CALL take(2)"), ("INSERT INTO t VALUES (1)", "INSERT INTO t VALUES (3)")]
 )
@@ -171,6 +173,7 @@ async def test_a_volatile_function_that_only_reads_runs_as_a_query(short, autoju
         assert "SELECT f(1) + 1" in short
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("is_short", [True, False])
 async def test_a_volatile_function_reads_nothing_outdated(monkeypatch, autojump_clock, is_short) -> None:
     async with crowd_on(3) as crowd:

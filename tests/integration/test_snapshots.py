@@ -117,6 +117,7 @@ async def test_a_node_that_was_down_catches_up_by_a_snapshot(autojump_clock: Moc
         await assert_all_agree(cluster, 180)
 
 
+@pytest.mark.slow
 async def test_a_node_that_was_cut_off_serves_old_views_while_it_gets_a_snapshot(autojump_clock: MockClock) -> None:
     async with small_logs(2) as cluster:
         await write(cluster, 0, 5)
@@ -140,6 +141,7 @@ async def test_a_node_that_was_cut_off_serves_old_views_while_it_gets_a_snapshot
         await assert_all_agree(cluster, 130)
 
 
+@pytest.mark.slow
 async def test_the_past_comes_with_a_snapshot(autojump_clock: MockClock) -> None:
     """Also what a node never saw by itself, and what is deleted or overwritten by the time of the snapshot."""
     async with small_logs(8) as cluster:
@@ -268,7 +270,7 @@ async def test_power_loss_of_the_receiver_at_any_operation(autojump_clock: MockC
     assert installs >= 1, "the power went in the middle of an install"
 
 
-@pytest.mark.sample(1)
+@pytest.mark.slow
 @pytest.mark.parametrize("both", [False, True])
 async def test_the_sender_dies_in_the_middle_of_a_transfer(autojump_clock: MockClock, both: bool) -> None:
     async with small_logs(7) as cluster:

@@ -126,7 +126,7 @@ async def test_deleted_rows_leave_the_page_file_and_the_log_without_waiting_for_
         assert await client.execute("SELECT count(*) FROM t") == [(10,)]
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("create", "drop", "kept"),
     [

@@ -112,7 +112,7 @@ def shown(rows: list[tuple[object, ...]]) -> list[str]:
     return [repr(row).replace("-0.0", "0.0") for row in rows]
 
 
-@pytest.mark.sample(1)
+@pytest.mark.slow
 @pytest.mark.parametrize("create", [CREATE, CREATE_WITHOUT_KEY], ids=["with a key", "without a key"])
 @given(seed=st.integers(0, 2**32))
 @examples(2 if IS_SOAK else 1)

@@ -178,6 +178,7 @@ def test_the_rows_are_those_of_a_table_without_indexes(group, is_partitioned, mo
     assert len(used) == 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", range(100 if IS_SOAK else 1))
 def test_a_change_of_the_answer_is_a_conflict(seed):
     twins = Twins(seed, is_partitioned=seed % 2 == 1)

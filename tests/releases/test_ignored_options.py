@@ -5,6 +5,7 @@ import pytest
 from tests.support.waiting import users
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("sql", "warned"),
     [

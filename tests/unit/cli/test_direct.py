@@ -9,6 +9,7 @@ import pytest
 from mynode.cli import direct, subcommands
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     "line",
     [

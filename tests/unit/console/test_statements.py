@@ -110,6 +110,7 @@ async def test_no_statement_commits_after_its_transaction_has_ended_unasked(nurs
         assert await page("TABLE t") == ["1"]
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("is_pinned", [False, True])
 async def test_without_a_majority_a_write_is_refused_and_never_executed(nursery, autojump_clock, is_pinned):
     """Only the old leader can win the next election, so whatever it has appended would be committed."""

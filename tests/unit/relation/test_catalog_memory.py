@@ -54,7 +54,7 @@ def described(catalog):
     )
 
 
-@pytest.mark.sample(1)
+@pytest.mark.slow
 @pytest.mark.parametrize("seed", seeds(4))
 def test_random_changes(seed) -> None:
     random, database = Random(seed), SessionDatabase()

@@ -80,6 +80,7 @@ def test_privileges_can_be_lost_from_another_database(sessions) -> None:
         mine.execute(QUERY)
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("sql", "change", "rows"),
     [
@@ -116,6 +117,7 @@ COUNTED = """CREATE FUNCTION counted(n integer) RETURNS bigint LANGUAGE plpgsql
     AS $$ BEGIN RETURN n * 2 + (SELECT count(*) FROM t); END $$"""
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize("start", ["SELECT", "CREATE TEMPORARY TABLE own ()", "BEGIN; CREATE SCHEMA s"])
 @pytest.mark.parametrize("change", ["CREATE TEMPORARY TABLE u (); DROP TABLE u", "CREATE TABLE u (a serial)"])
 def test_the_plans_of_a_routine_survive(sessions, start, change, monkeypatch) -> None:

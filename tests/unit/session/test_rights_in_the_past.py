@@ -43,7 +43,7 @@ def readable(database, queries, version):
     return found
 
 
-@pytest.mark.sample(7)
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("change", "left"),
     [

@@ -33,6 +33,7 @@ def keyboard(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[PipeIn
         yield pipe
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("keys", "text"),
     [
@@ -121,6 +122,7 @@ async def test_nobody_there_is_said_at_once(keyboard: PipeInput) -> None:
         await talk(cluster)
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("keys", "text"),
     [

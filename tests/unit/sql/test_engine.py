@@ -285,7 +285,7 @@ def test_values_are_counted(database: SqlDatabase) -> None:
         database.execute("SELECT $1, $2", (1,))
 
 
-@pytest.mark.sample(4)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "sql",
     [

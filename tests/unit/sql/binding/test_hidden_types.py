@@ -25,8 +25,8 @@ def database_with(*statements):
     return database
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", [*NAMES, '"Cidr"'])
-@pytest.mark.sample(10)
 def test_an_enum_hides_a_built_in_type(name):
     database = database_with(
         f"CREATE TYPE {name} AS ENUM ('z', 'a')",

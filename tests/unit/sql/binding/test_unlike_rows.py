@@ -28,6 +28,7 @@ def with_tables(t, u):
     return run
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("t", "u", "order"),
     [
@@ -45,6 +46,7 @@ def test_all_comparisons_agree(t, u, order):
         assert run(f"SELECT {test} FROM t, u") == [(order == 0,)], test
 
 
+@pytest.mark.sample(5)
 @pytest.mark.parametrize("tables", ["tu", "ut"])
 @pytest.mark.parametrize(
     "test",
@@ -58,7 +60,6 @@ def test_all_comparisons_agree(t, u, order):
         "(SELECT count(*) = 1 FROM (SELECT t FROM t UNION SELECT u FROM u) AS s)",
     ],
 )
-@pytest.mark.sample(15)
 def test_a_view_never_compares_only_a_part_of_a_row(test, tables):
     run = with_tables("1, 2", "1, 2")
     run(f"CREATE VIEW w AS SELECT {test} AS x FROM t, u")

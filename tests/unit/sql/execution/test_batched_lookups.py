@@ -32,6 +32,7 @@ def database():
     return database
 
 
+@pytest.mark.sample(4)
 @pytest.mark.parametrize(
     "query",
     [

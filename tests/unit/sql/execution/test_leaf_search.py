@@ -125,7 +125,7 @@ def effects(sql, before=None):
         return error.sqlstate
 
 
-@pytest.mark.sample(8)
+@pytest.mark.sample(1)
 @pytest.mark.usefixtures("decodings")
 @pytest.mark.parametrize("before", [None, OWN_WRITES])
 @pytest.mark.parametrize("sql", FAST + OTHERS)
@@ -135,6 +135,7 @@ def test_it_changes_no_answer_write_or_lock(sql, before, monkeypatch):
     assert searched == effects(sql, before)
 
 
+@pytest.mark.sample(7)
 @pytest.mark.parametrize("sql", FAST)
 def test_most_leaves_are_not_decoded(sql, decodings):
     loaded()

@@ -31,7 +31,7 @@ def database():
     return database
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "query",
     [

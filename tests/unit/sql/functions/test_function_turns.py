@@ -69,6 +69,7 @@ def test_every_function_pauses() -> None:
 ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})' for x in range(16))}) AS v(x))"
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "query",
     [
@@ -82,7 +83,6 @@ ROWS = f"(SELECT repeat('a', 4000000) || x AS t FROM (VALUES {', '.join(f'({x})'
         f"SELECT repeat('a', 4000000) IN ({', '.join(f'repeat({n!r}, 4000000)' for n in 'abc' * 20)})",
     ],
 )
-@pytest.mark.sample(3)
 def test_long_texts_are_compared_with_pauses(query: str) -> None:
     session = SessionDatabase().session()
     assert not blocks(session, query)
@@ -113,7 +113,7 @@ LONG_LITERALS = {
 }
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("name", LONG_LITERALS)
 def test_long_literals_are_read_with_pauses(name: str) -> None:
     session = SessionDatabase().session()
@@ -121,6 +121,7 @@ def test_long_literals_are_read_with_pauses(name: str) -> None:
     assert not blocks(session, sql, BY_ARGUMENTS, times=40)
 
 
+@pytest.mark.slow
 def test_work_without_pauses_is_found(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr("mynode.values.portions.PORTION", 4 * MIB)
     session = SessionDatabase().session()

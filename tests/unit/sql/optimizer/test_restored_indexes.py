@@ -25,6 +25,7 @@ def run():
     return execute
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(("written", "dumped"), DUMPED)
 @pytest.mark.parametrize(
     ("index", "condition"),

@@ -49,7 +49,7 @@ def database() -> SqlDatabase:
     return database
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("kind", CHAINS)
 def test_a_long_chain_runs(database: SqlDatabase, kind: str) -> None:
     sql, answer = CHAINS[kind]

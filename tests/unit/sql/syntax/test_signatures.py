@@ -73,7 +73,7 @@ def test_earlier_parameters_do_not_change_an_outcome(database, statement):
         assert outcome(database, text, *parameters) == first_outcome(database, text, *parameters), parameters
 
 
-@pytest.mark.sample(2)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("statement", STATEMENTS)
 def test_earlier_literals_do_not_change_an_outcome(database, statement):
     random = Random(1)

@@ -27,6 +27,7 @@ def filled(index):
     return database
 
 
+@pytest.mark.sample(3)
 @pytest.mark.parametrize(
     ("index", "condition", "fitting", "other"),
     [

@@ -40,7 +40,7 @@ def decodings(monkeypatch):
     return calls
 
 
-@pytest.mark.sample(3)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("sql", STATEMENTS)
 def test_the_answer_is_the_same(loaded, decodings, monkeypatch, sql):
     with monkeypatch.context() as patch:

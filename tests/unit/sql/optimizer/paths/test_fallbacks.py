@@ -34,7 +34,7 @@ def fetched(database, sql, parameters=()):
     return rows, len(transaction.reads.keys)
 
 
-@pytest.mark.sample(4)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("sql", "found"),
     [
@@ -177,7 +177,7 @@ TOTALS = "owner o CROSS JOIN LATERAL (SELECT sum(id) n FROM t WHERE owner = o.id
 GROUPS = "owner o LEFT JOIN (SELECT owner, sum(id) n FROM long GROUP BY 1) x ON owner = o.id"
 
 
-@pytest.mark.sample(1)
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("sql", "value"),
     [

@@ -27,7 +27,7 @@ def database():
     return database
 
 
-@pytest.mark.sample(4)
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("sql", "parameters", "rows"),
     [

@@ -46,12 +46,12 @@ def indexed(request):
     return database, request.param
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize("table", ["p", "two", "lists"])
 @pytest.mark.parametrize(
     ("condition", "first"),
     [("true", ""), ("true", "device, "), ("device = 2", ""), ("at > 7", ""), ("at IN (35, 2, 20, 12, 50)", "")],
 )
-@pytest.mark.sample(15)
 def test_the_rows_are_in_order(indexed, table, condition, first):
     database, order = indexed
     reverse = {"": "DESC", "DESC": "", "NULLS FIRST": "DESC NULLS LAST"}[order]
@@ -73,6 +73,7 @@ def days():
     return database
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(
     ("sql", "unopened"),
     [
@@ -88,6 +89,7 @@ def test_a_limit_opens_only_the_first_ranges(days, sql, unopened):
     assert re.findall(r" on (\w+)", "".join(lines)) == unopened
 
 
+@pytest.mark.sample(2)
 @pytest.mark.parametrize(("at", "commits"), [(5, True), (15, True), (35, False), (99, False)])
 def test_only_later_rows_conflict_with_the_search_for_the_last(days, at, commits):
     transaction = Transaction(days.view)
@@ -125,6 +127,7 @@ def test_a_long_list_is_not_opened_in_every_partition(days, devices, merges):
         assert ("Merged Across" in str(days.rows(f"EXPLAIN {sql}"))) is merges
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("index", "condition"), [("(n) WHERE n % 2 = 1", "n % 2 = 1"), ("((device + 1), n)", "device + 1 = 2")]
 )

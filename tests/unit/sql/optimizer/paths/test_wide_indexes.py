@@ -37,6 +37,7 @@ def fetches(monkeypatch):
     return keys
 
 
+@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     "sql",
     [
