@@ -12,7 +12,6 @@ def old(tmp_path):
         yield connection.cursor()
 
 
-@pytest.mark.slow
 def test_an_old_column_beside_new_ones(old):
     def column(sql):
         return [value for (value,) in old.execute(sql).fetchall()]

@@ -5,7 +5,6 @@ import pytest
 from tests.support.waiting import users
 
 
-@pytest.mark.sample(1)
 @pytest.mark.parametrize(
     ("sql", "warned"),
     [

@@ -30,7 +30,6 @@ def test_as_in_the_release(expression, value):
         assert SqlDatabase().rows(f"SELECT {expression}") == [(value,)]
 
 
-@pytest.mark.sample(9)
 @pytest.mark.parametrize(
     "condition",
     [
