@@ -41,7 +41,7 @@ from typing import Final
 
 from mynode.base.ids import NodeId
 
-__version__ = "0.5.0"
+__version__ = "0.6.0"
 POSTGRESQL_VERSION: Final = "18.6"
 POSTGRESQL_VERSION_NUMBER: Final = 180_006
 FORMAT: Final = 5
