@@ -85,7 +85,7 @@ class StatementLowering(Lowering):
             queries,
             runs_routines,
             self.is_interleaved or shows_turns,
-            looks_back=has_snapshot or bool(queries),
+            looks_back=has_snapshot or bool(queries) or (runs_routines and self._upserted is not None),
         )
 
     def _demand(self, node: plan.ChangePlan) -> Demand:

@@ -83,8 +83,8 @@ class _ChangedRows(Frozen):
 
     @property
     def repeats(self) -> bool:
-        """Whether a row can occur more than once, because it can match several rows of the other tables."""
-        return bool(self.sources.sources)
+        """Whether a stored row can match several rows of the other tables. INSTEAD OF triggers fire for each match."""
+        return bool(self.sources.sources) and self.scan.table.id != NO_ID
 
     def source_columns(self) -> tuple[PlanColumn, ...]:
         """The columns of the other tables."""

@@ -174,7 +174,7 @@ def _has_one_row(node: ModifyTable) -> bool:
 
 
 def _looking_back(execute: Execute) -> Execute:
-    """Lets sub-queries that run for changed rows see the tables as they were before the statement."""
+    """Keeps the tables as they were before the statement, for upserts and for sub-queries that run for changed rows."""
 
     def run(context: ExecutionContext) -> Execution:
         context.before = context.before or context.transaction.at_present()

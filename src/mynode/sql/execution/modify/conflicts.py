@@ -40,7 +40,7 @@ def conflict_finder(rows: TableRows, constraints: Collection[str], *, only_wheth
 
 
 def changed_twice() -> CardinalityError:
-    """The error for two new rows that conflict with the same row."""
+    """The error for a new row that conflicts with one that its own statement has written."""
     return CardinalityError(
         "ON CONFLICT DO UPDATE command cannot affect row a second time",
         hint="Ensure that no rows proposed for insertion within the same command have duplicate constrained values.",

@@ -19,7 +19,7 @@ from mynode.sql.execution.modify.writer import Writer
 from mynode.sql.execution.output import KeptBatches, Returning
 from mynode.sql.runtime.context import Batches, Execute, Execution, ExecutionContext, PerRow
 from mynode.sql.runtime.result import Completion
-from mynode.values.types import Row, Value
+from mynode.values.types import Row
 lazy from mynode.sql.execution.modify.views import ViewWriter
 
 _PHASES: Final = {INSERT: "inserting rows", UPDATE: "updating rows", DELETE: "deleting rows"}
@@ -88,16 +88,12 @@ def once_each(source: Batches, key_ordinal: int) -> Batches:
     """The first row with each key. A row of the table can appear several times if it is joined with others."""
 
     def run(context: ExecutionContext) -> Iterator[list[Row]]:
-        keys, others = KeySet(context.transaction.writes), set[Value]()
+        keys = KeySet(context.transaction.writes)
         for batch in source(context):
             first: list[Row] = []
-            for row in batch:
-                key = row[key_ordinal]
-                if isinstance(key, bytes) and key not in keys:
+            for row, key in zip(batch, keys_at(batch, key_ordinal), strict=True):
+                if key not in keys:
                     keys.add(key)
-                    first.append(row)
-                elif not isinstance(key, bytes) and key not in others:  # A view has its old row there.
-                    others.add(key)
                     first.append(row)
             yield first
 

@@ -191,11 +191,18 @@ class Writer(Struct, eq=False):
             claim(self.context, self._upserted)
         self._upserted.add(key)
 
+    def _is_written(self, key: bytes) -> bool:
+        """Whether this upsert, another part of its statement, or one of their routines has written the row."""
+        if self._upserted is not None and key in self._upserted:
+            return True
+        before = self.context.before
+        return before is not None and self.context.transaction.writes.has_written_since(before.writes, key)
+
     def _upsert(self, table: TableStorage, key: bytes, proposed: Row, gathered: dict[bytes, Row] | None) -> Row | None:
         """ON CONFLICT DO UPDATE. Short rows go to `gathered`, if that is given, and the caller writes them."""
         leaf, change, transaction = table.leaf, self.target.change, self.context.transaction
         upsert = change.upsert or unreachable("the change has DO UPDATE")
-        if self._upserted is not None and key in self._upserted:
+        if self._is_written(key):
             raise changed_twice()
         transaction.notes.need(key, FOR_UPDATE if leaf.updating.sets_key else FOR_NO_KEY_UPDATE)
         record = transaction.get(key) or unreachable("a conflicting row exists")
