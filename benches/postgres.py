@@ -105,7 +105,7 @@ def mynode(source: Path, port: int, nodes: int = 5, **settings: str) -> Iterator
 
 
 def table(rates: Mapping[str, Mapping[str, float]]) -> str:
-    """As in the README and docs/performance.md: each system's rate, then the others' shares of PostgreSQL's."""
+    """As in docs/performance.md: each system's rate, then the others' shares of PostgreSQL's."""
     names = list(next(iter(rates.values())))
     others = [name for name in names if name != POSTGRESQL]
     headings = ["clients", *names, *(f"{name} / {POSTGRESQL}" for name in others)]

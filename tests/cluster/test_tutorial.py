@@ -29,9 +29,17 @@ def until_listens(port: int) -> str:
     return f"until ss -Hltn | grep -q :{port}; do sleep 0.2; done"
 
 
+def application() -> str:
+    """The tutorial's program that kills the leader, with its output. by-hand.md only links to it."""
+    tutorial = (ROOT / "docs" / "tutorial.md").read_text("utf-8")
+    (program,) = re.findall(r"^app# python <<EOF.*?```", tutorial, re.MULTILINE | re.DOTALL)
+    return program
+
+
 def steps_of(name: str, until: str = "## Before you rely on it") -> tuple[list[machines.Step], list[str]]:
     """A page's steps up to a heading, after one that starts its store, and what it shows as their output."""
     page = (ROOT / "docs" / name).read_text("utf-8").partition(until)[0].replace("/opt/mynode", sys.prefix)
+    page = page.replace("(tutorial.md#kill-the-leader)", f"\n{application()}")
     page = page.replace("=…\nEOF", f"=…\n{ENDPOINT}\nEOF").replace("export AWS_", f"export {ENDPOINT} AWS_")
     page = page.replace("=…", "=test").replace("init --backup", "init > ../printed --backup")
     installation, *commands = COMMAND.findall(page)
@@ -97,14 +105,14 @@ AFTER_MOVING_COMMANDS = {
     },
     "CREATE SUBSCRIPTION": {f'psql "$NEW" -Atqc "{NEW_WRITES}"': "3\n"},
     "DROP SUBSCRIPTION": {f"""psql "$OLD" {CONTENTS} -c "SELECT nextval('book_id_seq') > 3" """: f"{CHANGED}t\n"},
-    "library_restored": {f'psql "$NEW dbname=library_restored" {CONTENTS}': CHANGED},
+    "library_copy": {f'psql "$NEW dbname=library_copy" {CONTENTS}': CHANGED},
 }
 """For the command of the page that has these words: what the test runs after it, and exactly what that prints."""
 
 
 @pytest.mark.skipif(not all(map(shutil.which, ("rclone", "initdb"))), reason="needs rclone and PostgreSQL")
 def test_moving_in_and_back(tmp_path: Path) -> None:
-    """The store is also the old server, and the cluster is also the restored one."""
+    """The store is also the old server, and the cluster is also the other one."""
     page = re.sub(r"(?<=[@ ])old(?=[/:]| chmod)", "store", (ROOT / "docs" / "moving.md").read_text("utf-8"))
     commands = re.findall(r"^ +\$ (.*)\n((?: {4,}[^$ \n].*\n)*)", page.replace("other1", "db2"), re.MULTILINE)
     checks = dict(AFTER_MOVING_COMMANDS)

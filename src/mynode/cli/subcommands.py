@@ -555,7 +555,7 @@ _Workloads = Annotated[
 
 @app.command()
 def simulate(
-    seed: Annotated[int, typer.Option(help="Determines the whole run; the same seed repeats it exactly.")] = 0,
+    seed: Annotated[int, typer.Option(help="Determines the run; a new process repeats it exactly.")] = 0,
     steps: Annotated[int, typer.Option(min=0, help="Number of faults and other disturbances.")] = 20,
     runs: Annotated[int, typer.Option(min=1, help="Number of runs, with ascending seeds; stops at a failure.")] = 1,
     lease_reads: Annotated[bool, typer.Option("--lease-reads", help="Turn leader leases on.")] = False,
