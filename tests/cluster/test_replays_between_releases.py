@@ -30,7 +30,7 @@ WORK = (
     "SELECT pg_reload_conf(), current_setting('app.unknown', true)",
     "DECLARE held CURSOR WITH HOLD FOR SELECT 1",
 )
-"""The release records fewer numbers than these, and its tickets have no fields for the rest."""
+"""Their replay needs recorded values of each kind, more than a page of numbers, and the last fields of a ticket."""
 
 
 async def test_a_transaction_moves_to_the_other_release(tmp_path: Path) -> None:

@@ -11,7 +11,7 @@ from mynode.backup.continuous import manifest as manifests
 from mynode.backup.continuous import replay
 from mynode.backup.continuous.archive import Archive
 from mynode.backup.continuous.replay import existing_manifest, find_moment, state_at
-from mynode.backup.continuous.standing import Standing
+from mynode.backup.continuous.standing import Standing, standing_of
 from mynode.backup.continuous.stores import changed_meanwhile
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.temporary import TemporaryFiles
@@ -449,8 +449,8 @@ async def test_no_backup_begins_where_one_has_vanished(nursery, autojump_clock):
     assert (site.restored(), (await site.status()).backup_age_ms) == (await site.state(), 0)
 
 
-def test_a_record_without_a_url_is_that_of_the_previous_release():
-    assert Standing(b"a", 1).encoded() == b"\x92\xc4\x01a\x01"
+def test_a_record_of_format_4_has_no_url():
+    assert standing_of({keyspace.BACKUP: b"\x92\xc4\x01a\x01"}) == Standing(b"a", 1, "")
 
 
 async def test_a_store_that_refuses_deletes_is_reported_and_gets_new_bases(site, autojump_clock, monkeypatch):

@@ -1,18 +1,14 @@
 """A replay fails only if somebody else has changed what it has read, or beyond a limit of the manual."""
 
 import struct
-from unittest.mock import AsyncMock
 
 import pytest
 import trio
 
 from mynode.actors.auxiliary import reaper
-from mynode.actors.jobs.upgrader import Upgrader
 from mynode.base import tape
-from mynode.base.frozen import without_last_defaults
 from mynode.base.sql_errors import SqlError
 from mynode.client import journal
-from mynode.machine import commands
 from mynode.machine.machine import Machine
 from mynode.postgres.replies import message
 from mynode.session.backends import Backends
@@ -56,7 +52,6 @@ async def copy(client, table, data):
 
 @pytest.mark.parametrize("name", ALONE)
 async def test_a_transaction_that_nobody_disturbs_is_replayed(nursery, autojump_clock, monkeypatch, name):
-    monkeypatch.setattr(tape, "_PAGE", 20)
     async with proxied(nursery, *SCHEMA, nodes=1) as it:
         a, b = await it.connect(), await it.connect()
         told = await a("BEGIN", *ALONE[name], ALL_ROWS)
@@ -190,25 +185,6 @@ async def test_currval_knows_the_number_of_a_statement_that_has_timed_out(nurser
         assert await a(*after, "SELECT currval('s')") == ["2"]
 
 
-async def test_a_cluster_without_a_catalog_uses_nothing_new_until_it_is_upgraded(nursery, autojump_clock, monkeypatch):
-    monkeypatch.setattr(Upgrader, "run", AsyncMock())  # As while a member runs the last release.
-    named = []
-
-    def encode(command):
-        named.append(command[2:])
-        return command
-
-    monkeypatch.setattr(commands, "without_last_defaults", lambda command: encode(without_last_defaults(command)))
-    async with proxied(nursery, nodes=1) as it:
-        a = await it.connect()
-        await a("BEGIN", "SELECT txid_current() > 0")
-        await it.harm("hang up", 1)
-        assert await a("COMMIT") == []
-        await trio.sleep(2 * reaper.GRACE_S)
-    assert named
-    assert not any(named), "a node of format 4 cannot read these commands"
-
-
 async def test_random_bytes_are_never_repeated(nursery, autojump_clock):
     async with proxied(nursery, "CREATE EXTENSION pgcrypto", "CREATE TABLE tokens (token bytea)", nodes=1) as it:
         a = await it.connect()
@@ -282,14 +258,6 @@ async def test_beyond_the_recorded_inputs_a_replay_takes_new_numbers(
         await it.harm("hang up", 1)
         assert await a("COMMIT") == answer
         assert await a("SELECT count(*) - 2 FROM t") == [str(0 if answer else rows)]
-
-
-def test_a_node_that_plays_one_page_gets_the_first_values():
-    original = tape.Tape()
-    numbers = iter(range(20_000))
-    for _ in range(20_000):
-        original.value("n", numbers.__next__)
-    assert dict(original.pages()) == {"n": list(range(8_192))}
 
 
 async def test_a_transaction_beyond_the_memory_of_all_fails_alone(nursery, autojump_clock):

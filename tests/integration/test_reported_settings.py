@@ -5,7 +5,6 @@ from random import Random
 import pytest
 
 from mynode.postgres.server import PostgresServer
-from mynode.session import settings
 from tests.support.proxied import proxied
 
 USUAL = '"$user", public'
@@ -81,14 +80,6 @@ async def test_the_reports_stay_true_after_a_move(nursery, autojump_clock):
         await it.harm("kill", a.place)
         assert await a("SHOW search_path") == [a.reported["search_path"]] == ["a"]
         assert await a("RESET search_path", "SHOW search_path") == [a.reported["search_path"]] == [USUAL]
-
-
-async def test_a_proxy_works_with_nodes_that_report_less(nursery, autojump_clock, monkeypatch):
-    monkeypatch.setattr(settings, "REPORTED", tuple(set(settings.REPORTED) - {"search_path", "scram_iterations"}))
-    async with proxied(nursery) as it:
-        a = await it.connect()
-        assert await a("SET application_name = 'of an older node'") == []
-        assert a.reported["application_name"] == "of an older node"
 
 
 async def test_scram_iterations_decide_about_new_passwords(nursery, autojump_clock):

@@ -3,20 +3,16 @@
 from __future__ import annotations
 
 import pickle
-from contextvars import copy_context
 from datetime import time
 from struct import pack
 
 import pytest
 
-from mynode.base.sql_errors import DatetimeOverflowError
-from mynode.base.versions import OLDER_MEMBERS
 from mynode.client.parameters import checked_row
-from mynode.sql.analysis.binding.parameters import converter
 from mynode.values import packing
 from mynode.values.datetimes import END_OF_DAY
 from mynode.values.text import format_text, parse_text
-from mynode.values.types import TIME, TIMETZ, python_types
+from mynode.values.types import TIME, TIMETZ
 from tests.integration.test_postgres_pipelines import COPY_DONE, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
 from tests.integration.test_postgres_pipelines import sessions as sessions
@@ -69,11 +65,3 @@ def test_the_end_of_the_day_survives_a_round_trip(text, type_):
     )
     assert [(each, format_text(each)) for each in copies] == [(value, text)] * 3
     assert time.max < END_OF_DAY != time.max
-
-
-def test_the_end_of_the_day_waits_until_all_nodes_are_upgraded():
-    context = copy_context()
-    context.run(OLDER_MEMBERS.set, lambda _: [2])
-    for value in ("24:00", END_OF_DAY):
-        with pytest.raises(DatetimeOverflowError, match="upgraded"):
-            context.run(converter([TIME], python_types([value])), (value,), None)

@@ -11,6 +11,7 @@ from mynode.verification.checkers.copies import Copy
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.verification.workloads.changes import REFERENCES, UNIQUE, Reshuffles
 from tests.support.examples import IS_SOAK, seeds
+from tests.support.format_4 import commit_without_events
 
 TABLES = {"shelf": ("id", "label", "above"), "item": ("id", "code", "n", "shelf")}
 CHANGES = (
@@ -48,11 +49,9 @@ async def test_the_copy_holds_its_constraints_and_ends_equal(
 ):
     random, is_large = Random(seed), size == "large"
     if not has_events:
-        for module in ("machine.machine", "actors.plumbing.slot_client"):
-            monkeypatch.setattr(f"mynode.{module}.EVENTS_FORMAT", 99)
+        commit_without_events(monkeypatch, has_log=not is_large)
     node = await InProcessCluster(1, seed=seed, nursery=nursery, work_bytes=200 if is_large else 2**22).start(1)
     if is_large:
-        monkeypatch.setattr("mynode.mvcc.older_log.LOGGED_BYTES", 0)
         monkeypatch.setattr("mynode.actors.plumbing.slot_client.SPILLED_WRITES_BYTES", 100)
     client = SqlClient(node)
     for sql in (*Reshuffles.tables, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')"):

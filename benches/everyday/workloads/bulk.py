@@ -85,8 +85,7 @@ def upsert(db: System) -> None:
 
 def delete_and_vacuum(db: System) -> None:
     """All rows of a table with three indexes. MyNode's VACUUM collects garbage only with FULL."""
-    is_release = "MyNode 0.4." in db.connection.info.parameter_status("server_version")
-    vacuum = "VACUUM bulk" if db.is_peer else "VACUUM FULL" if is_release else "VACUUM (FULL, DISCARD_HISTORY)"
+    vacuum = "VACUUM bulk" if db.is_peer else "VACUUM (FULL, DISCARD_HISTORY)"
     with _table(db, "kind", "code", is_filled=True):
         db.execute(vacuum)
         with db.timed():

@@ -292,8 +292,6 @@ MIN_SLOT_BYTES: Final = 8 * MIB
 """A slot that keeps less is not given up for the sake of a full disk."""
 SLOT_INTERVAL_S: Final = 1
 """How often the leader checks the slots."""
-LOGGED_BYTES: Final = 2 * MIB
-"""Nodes of format 4 publish a larger transaction by its net effect; see `mvcc.older_log`."""
 BACKUP_INTERVAL_S: Final = 2
 """While there are commits, the continuous backup gets them this often."""
 BACKUP_RETENTION_S: Final = 7 * 86_400

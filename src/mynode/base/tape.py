@@ -18,7 +18,7 @@ A statement can run several times while it waits for locks. Only its last run co
 from __future__ import annotations
 
 from collections.abc import Callable, Collection, Iterable, Mapping, Sequence
-from typing import Any, Final
+from typing import Any
 
 from mynode.base.limits import MAX_RECORDED_INPUTS
 from mynode.base.remote_errors import error_from_wire
@@ -27,9 +27,6 @@ from mynode.base.sql_errors import SerializationFailureError, SqlError
 type Kind = str | int | bytes
 type Recording = Mapping[Kind, Sequence[Any]]
 type Pages = list[tuple[Any, list[Any]]]
-
-_PAGE: Final = 8_192
-"""A node of 0.4.0 plays only the last page that it finds of a kind, and would repeat a value of a longer one."""
 
 
 def other_course() -> SerializationFailureError:
@@ -64,17 +61,13 @@ class Tape:
         self.turns += 1
 
     def pages(self) -> Pages:
-        """The recording for the client. A kind's first values come last."""
-        return [
-            (kind, values[start : start + _PAGE])
-            for kind, values in self.recorded.items()
-            for start in reversed(range(0, len(values), _PAGE))
-        ]
+        """The recording for the client."""
+        return list(self.recorded.items())
 
     def play(self, pages: Pages) -> None:
         """The statement is a replay of the one that has recorded these `pages`."""
         given: dict[Kind, list[Any]] = {}
-        for kind, values in reversed(pages):
+        for kind, values in reversed(pages):  # A node of 0.5.0 splits a kind into pages, and lists the first one last.
             given.setdefault(kind, []).extend(values)
         self.given = given
 

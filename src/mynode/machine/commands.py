@@ -49,7 +49,7 @@ import msgspec
 from msgspec import Meta
 
 from mynode.base.errors import ProgramTooOldError, ProtocolViolationError
-from mynode.base.frozen import Frozen, without_last_defaults
+from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, Natural, NodeId, SessionId, Version
 from mynode.base.limits import (
     FOLDED_PARTS,
@@ -230,7 +230,7 @@ class SlotCommand(Frozen, tag=10):
 class TakeIdCommand(Frozen, tag=11):
     """List the entry's index as the id of a transaction on this node. That of a copy is soon ended.
 
-    From format 5 on, it can name a `listed` index instead. That one moves to the node, unless it has been ended.
+    It can name a `listed` index instead. That one moves to the node, unless it has been ended.
     """
 
     node: NodeId
@@ -240,7 +240,7 @@ class TakeIdCommand(Frozen, tag=11):
 class EndIdsCommand(Frozen, tag=12):
     """From now on, nothing can commit under these taken indexes.
 
-    From format 5 on, it can name their `node`. Then it spares those that have moved to another one.
+    It spares those that have moved from their `node` to another one. Entries of format 4 name no node.
     """
 
     indexes: tuple[LogIndex, ...]
@@ -325,12 +325,10 @@ def encode_command(command: Command) -> bytes:
             fields = [2, *_transaction(command), requests]
         case StageCommand(staging, number):
             fields = [8, staging, number, (), [part.encoded for part in command.parts]]
-        case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand():
+        case RetainCommand() | DrawCommand() | CollectCommand() | FoldCommand() | SlotCommand():
             fields = command
-        case SlotCommand(view, name, slot):
-            fields = [10, view, name, slot and without_last_defaults(slot)]
         case TakeIdCommand() | EndIdsCommand():
-            fields = without_last_defaults(command)
+            fields = command
         case PartCommand(writes):
             fields = [5, list(chain.from_iterable(writes))]
         case _:

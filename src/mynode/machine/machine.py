@@ -34,9 +34,8 @@ from mynode.machine.commands import (
 from mynode.machine.outcomes import Committed, Conflicted, Outcome, OutcomeTable, Refused, outcome_key
 from mynode.machine.staging import Staging, has_rows
 from mynode.mvcc import keyspace
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.counters import drawn
-from mynode.mvcc.events import EVENTS_FORMAT, Feed
+from mynode.mvcc.events import Feed
 from mynode.mvcc.gaps import Gaps
 from mynode.mvcc.garbage import Collection
 from mynode.mvcc.journal import Journal
@@ -124,7 +123,7 @@ class Machine:
         """The entry that is being applied, or was applied last. If `apply` raises, this is the entry that failed."""
         self.notifications: dict[Version, list[Write]] = {}
         """The writes in `keyspace.NOTIFICATIONS` that the last call of `apply` has committed, by entry."""
-        self._update_feed()
+        self._feed.has_readers = self._journal.head.oldest_logical > 0
 
     def _lead_lineage(self) -> None:
         weak = ref(self)
@@ -175,14 +174,8 @@ class Machine:
             last_index = entry.index
         self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=self._written_bytes)
         self._overlays, self.applied_index = self._staging.overlays, last_index
-        if self._journal.head.oldest_logical or self._feed.has_readers:
-            self._update_feed()
+        self._feed.has_readers = self._journal.head.oldest_logical > 0
         return outcomes
-
-    def _update_feed(self) -> None:
-        feed = self._feed
-        feed.has_readers = self._journal.head.oldest_logical > 0
-        feed.takes_events = feed.has_readers and (feed.takes_events or all_read(self.view(), EVENTS_FORMAT))
 
     def view(self) -> ReadView:
         """The newest state."""

@@ -32,8 +32,6 @@ from mynode.mvcc.chunks import Part
 from mynode.mvcc.keyspace import EVENTS
 lazy from mynode.mvcc.writeset import WriteSet
 
-EVENTS_FORMAT: Final = 5
-"""Events need this cluster version."""
 HELD_BACK: Final = b""
 """This key of `Events.scratch` has a value while that holds events which are still to be appended."""
 _LENGTH: Final = Struct(">I")
@@ -45,13 +43,12 @@ class Feed:
 
     Attributes:
         has_readers: whether there is a valid logical slot.
-        takes_events: whether there is one, and all nodes can read events.
     """
 
-    __slots__ = ("has_readers", "takes_events")
+    __slots__ = ("has_readers",)
 
     def __init__(self) -> None:
-        self.has_readers = self.takes_events = False
+        self.has_readers = False
 
 
 class Recorded(Frozen, gc=False):
@@ -200,7 +197,7 @@ class Events:
             end += len(piece)
             yield Part.of(([EVENTS + end.to_bytes(_OFFSET_BYTES)], [piece]))
 
-    def last_write(self, taken_id: int, *, is_replicated: bool, is_staged: bool) -> tuple[bytes, bytes] | None:
+    def last_write(self, taken_id: int, *, is_replicated: bool, is_staged: bool) -> tuple[bytes, bytes]:
         """The write that goes with the commit. If the transaction `is_staged`, so were the `parts`."""
         invariant(not self.holds_back, "no event is held back beyond its statement")
         return EVENTS, encode([Recorded(b"" if is_staged else b"".join(self._pieces()), taken_id, is_replicated)])

@@ -104,7 +104,7 @@ def _encoded(writes: Sequence[Write]) -> bytes:
 
 
 def _encoded_slot(slot: Slot) -> bytes:
-    """A slot of format 4 gets the same bytes as on the nodes of that format, which do not know its last field."""
+    """A slot without events is stored without its last field. All releases must give it the same bytes."""
     return _encode(msgspec.structs.astuple(slot)[:-1] if slot.recording is Recording.OPTIONAL else slot)
 
 

@@ -42,7 +42,7 @@ BACKUP: Final = b"\xed"
 UNSTORED: Final = b"\xee"
 """From here on, the writes of transactions do not enter the tree. Only the journal keeps them."""
 STATEMENTS: Final = UNSTORED
-"""A single write of format 4; see `mvcc.older_log`."""
+"""A single write of format 4; see `upgrade.older_commits`."""
 EVENTS: Final = UNSTORED + b"\x01\0\0\0"
 """What a transaction has done, in order; see `mvcc.events`."""
 EMITTERS: Final = UNSTORED + b"\x02"

@@ -16,7 +16,6 @@ from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.events import Events
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, table_of
 from mynode.mvcc.locks import FOR_KEY_SHARE, LockNotes, Predicate
-from mynode.mvcc.older_log import OlderLog
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.mvcc.writeset import WriteSet
@@ -160,7 +159,7 @@ class Transaction(Struct, eq=False):
         """
         writes = self.lasting_writes
         if writes.events is None and self.view.feed.has_readers:
-            writes.begin_events(Events if self.view.feed.takes_events else OlderLog)
+            writes.begin_events()
         return writes.events
 
     def check_writable(self, command: str, *, is_harmless: bool = False) -> None:

@@ -98,15 +98,15 @@ class WriteSet(Struct, eq=False):
     @property
     def lacks_events(self) -> bool:
         """Whether it has changed rows without `Events`. Then a new logical slot must wait for it."""
-        return type(self.events) is not Events and self._has_changed_rows()
+        return self.events is None and self._has_changed_rows()
 
     def _has_changed_rows(self) -> bool:
         return any(map(changes_rows, self.values if self.spill is None else chain(self.spill.counts(), self.values)))
 
-    def begin_events(self, kind: type[Events]) -> None:
+    def begin_events(self) -> None:
         """Begin to keep `events`, unless it is too late for that."""
         if not self._has_changed_rows():
-            self.events = kind(len(self._undo))
+            self.events = Events(len(self._undo))
             for key, value in self.values.items():
                 if key < ROWS:
                     self.events.define(key, value)
@@ -450,7 +450,7 @@ class WriteSet(Struct, eq=False):
     @property
     def has_parts(self) -> bool:
         """Whether there is anything to stage."""
-        return bool(self.tables()) or (type(self.events) is Events and self.events.size_bytes > 0)
+        return bool(self.tables()) or (self.events is not None and self.events.size_bytes > 0)
 
     def parts(self) -> Iterator[Part]:
         """The writes of rows and index entries, and the events, for staging. Writes may move to the file first."""
@@ -497,8 +497,7 @@ class WriteSet(Struct, eq=False):
         if self.events is None or not len(self):
             return []
         is_replicated = any(key[:1] == SUBSCRIBED for key in self.values)
-        write = self.events.last_write(self.taken_id, is_replicated=is_replicated, is_staged=is_staged)
-        return [] if write is None else [write]
+        return [self.events.last_write(self.taken_id, is_replicated=is_replicated, is_staged=is_staged)]
 
     def check_invariants(self) -> None:
         """Raise `InvariantViolation` if the sizes are wrong."""

@@ -346,8 +346,7 @@ class PostgresSession:
         use_session_zone(setting_zone(settings["timezone"]).zone)
         use_styles(Styles.of(settings))
         use_interval_style(settings.get("intervalstyle", USUAL_STYLE))
-        # A proxy's node may be of 0.4.0, which reports fewer settings.
-        reported = {**self._reported, **{name: settings[name] for name in REPORTED if name in settings}}
+        reported = {**self._reported, **{name: settings[name] for name in REPORTED}}
         if not before or any(before.get(name) != settings.get(name) for name in (AUTHORIZATION, ROLE)):
             user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
             is_superuser = await self._sessions.is_superuser(user if role == NO_ROLE else role)

@@ -352,15 +352,13 @@ class LongValues:
             return record
         return _encode(_decode_slots(self._inlined(read, record, pointers_in(record))))
 
-    def with_own_values(self, transaction: Transaction, record: bytes, *, in_full: bool = False) -> bytes:
-        """The record with the values that the transaction has written, or `in_full`. It need not be tagged yet.
+    def with_own_values(self, transaction: Transaction, record: bytes) -> bytes:
+        """The record with the values that the transaction has written. It need not be tagged yet.
 
         Its remaining pointers lead to committed values, whatever the transaction writes later.
         """
         pointers, find = pointers_in(record), transaction.writes.find
         tagged = _pointing(_decode_slots(record))
-        if in_full:
-            return self.whole(self.reader(transaction), tagged)
         own = {slot: pointer for slot, pointer in pointers.items() if find(self.key_of(pointer))}
         return self._inlined(self.reader(transaction), tagged, own)
 

@@ -7,7 +7,6 @@ from itertools import zip_longest
 
 from mynode.base.pausing import with_pauses
 from mynode.mvcc.events import Events, encode
-from mynode.mvcc.older_log import OlderLog
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.events import Changed
 from mynode.relation.long_values import POINTING, any_pointing
@@ -46,7 +45,7 @@ class Recorder:
     def _record(
         self, old_keys: Sequence[bytes], old: Sequence[bytes], new_keys: Sequence[bytes], new: Sequence[bytes]
     ) -> None:
-        if any_pointing(old) or type(self._events) is OlderLog or self._events.holds_back:
+        if any_pointing(old) or self._events.holds_back:
             for change in zip_longest(with_pauses(old_keys), old, new_keys, new):
                 self._record_one(*change, may_collide=False)
         elif old or new:
@@ -57,8 +56,8 @@ class Recorder:
     ) -> None:
         transaction, events = self._transaction, self._events
         if old is not None and old[0] == POINTING:
-            inlined, in_full = self._rows.long_values.with_own_values, type(events) is OlderLog
-            old, new = inlined(transaction, old, in_full=in_full), new and inlined(transaction, new, in_full=in_full)
+            inlined = self._rows.long_values.with_own_values
+            old, new = inlined(transaction, old), new and inlined(transaction, new)
         change = Change(self._rows.table.id, old_key, old, new_key, new)
         is_waiting = events.holds_back
         if not (may_collide or is_waiting):
@@ -79,8 +78,5 @@ class Recorder:
         return [key, *(entry for index in indexes for entry in index.keys(row, key))]
 
     def _add(self, change: Change) -> None:
-        if isinstance(self._events, OlderLog):
-            self._events.add_change(change.old_key, change.new_key, change.new)
-        else:
-            old, new = [change.old] if change.old else [], [change.new] if change.new else []
-            self._transaction.writes.record(encode(Changed(change.table, old, new)))
+        old, new = [change.old] if change.old else [], [change.new] if change.new else []
+        self._transaction.writes.record(encode(Changed(change.table, old, new)))

@@ -78,7 +78,7 @@ class Replay(IntEnum):
 
 
 FIRST_LOCK: Final = b""
-"""As `Trail.opening`: the transaction has begun to hold locks. Clients of 0.4.0 ignore it, but would refuse a field."""
+"""As `Trail.opening`: the transaction has begun to hold locks."""
 
 
 class Trail(Frozen):

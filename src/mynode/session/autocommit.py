@@ -314,7 +314,7 @@ class Autocommit:
         """Run the statement until it has an outcome."""
         runner, control = self._runner, write.parsed.control
         if isinstance(control, ast.AlterSystem) and control.name == HISTORY_RETENTION:
-            return (yield from alter_retention(write.submission, control, view))
+            return (yield from alter_retention(write.submission, control))
         data, deadlocks = runner.data, 0
         if write.is_retry and stored_outcome(view, runner.session_id, write.request.sequence) is None:
             view = yield from data.locks.view_of_log()

@@ -57,7 +57,7 @@ from mynode.base.sql_errors import SqlError
 from mynode.machine.commands import BatchCommand, Request
 from mynode.machine.outcomes import Committed, horizon, stored_outcome
 from mynode.mvcc.events import Events, Recorded, decode_recorded, encode
-from mynode.mvcc.keyspace import EVENTS, ROWS, STATEMENTS, TABLE_BYTES, table_of
+from mynode.mvcc.keyspace import EVENTS, ROWS, TABLE_BYTES, table_of
 from mynode.mvcc.locks import ACCESS_SHARE, AWAIT, NOWAIT, ROW_EXCLUSIVE, LockNotes, Locks
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.retention import watermark
@@ -253,8 +253,6 @@ class Batch:
         It may pause. Retries are not offered, so a job hardly ever has an outcome. If so, its batch fails, and it comes
         again.
         """
-        if self._recorded is not None and not self._transaction.view.feed.takes_events:
-            return _RETURNED  # Older nodes would read the batch as one transaction.
         try:
             return self._commit(job, is_again) if isinstance(job, BatchedCommit) else self._statement(job, is_again)
         except MyNodeError:  # Its session runs it again, and reports the error if it comes again.
@@ -321,7 +319,7 @@ class Batch:
     def _commit(self, job: BatchedCommit, is_again: bool) -> Member | BatchAnswer | None:
         """A transaction whose reads are unchanged in the batch's view could just as well have run on it."""
         shared = self._transaction
-        has_other_form = (self._recorded is not None) != (EVENTS in job.writes) or STATEMENTS in job.writes
+        has_other_form = (self._recorded is not None) != (EVENTS in job.writes)
         if job.view > shared.version or has_other_form:
             return _RETURNED
         reads = ReadSet(dict.fromkeys(job.keys), list(job.ranges), dict.fromkeys(job.present))
@@ -377,8 +375,8 @@ class Batch:
             raise
         finally:
             written, events, writes.events = writes.release(savepoint), writes.events, None
-        if events is not None and (write := events.last_write(0, is_replicated=False, is_staged=False)):
-            self._record(write[1])
+        if events is not None:
+            self._record(events.last_write(0, is_replicated=False, is_staged=False)[1])
         for predicate in transaction.notes.predicates:  # An earlier entry may not be applied yet, and holds no locks.
             self._reads.add_range(predicate.low, predicate.high)
         relied_on = list(islice(present, known, None)) if len(present) > known else []

@@ -77,27 +77,24 @@ class Blocked(Frozen, tag=3):
     is_unsure: bool
 
 
-class Returned(Frozen, tag=4):
-    """The job's session must commit it. `is_unsure` is as in `Blocked`. `is_unfit` is unused, but 0.4.0 sends it."""
+class Returned(Frozen, tag=4, forbid_unknown_fields=False):
+    """The job's session must commit it. `is_unsure` is as in `Blocked`. Nodes of 0.5.0 append an unused field."""
 
     is_unsure: bool
-    is_unfit: bool = False
 
 
 BatchAnswer: TypeAlias = Settled | Lost | Blocked | Returned
 
 
-class BatchRequests(Frozen, tag=83):
+class BatchRequests(Frozen, tag=83, forbid_unknown_fields=False):
     """Jobs for the leader of `term`, each with a number. The numbers of one `epoch`, which is one process, rise.
 
-    Attributes:
-        load_percent: unused, but 0.4.0 sends it.
+    Nodes of 0.5.0 append an unused field.
     """
 
     term: Term
     epoch: int
     jobs: list[tuple[int, Job]]
-    load_percent: int = 0
 
 
 class BatchAnswers(Frozen, tag=84):

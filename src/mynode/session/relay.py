@@ -56,7 +56,7 @@ class Credit(Frozen, tag=13):
 class Holding(Frozen, tag=16):
     """Where the client has transactions with locks, which a new leader must not give away; see `client.holders`.
 
-    It replaces the stream's last one. Nodes of 0.4.0 do not know it, but then no session reports `FIRST_LOCK`.
+    It replaces the stream's last one.
 
     Attributes:
         places: the ids of nodes, and `NO_NODE` while such a transaction moves.

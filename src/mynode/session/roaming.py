@@ -35,7 +35,6 @@ from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import SerializationFailureError, SqlError
 from mynode.base.tape import Tape, other_course
 from mynode.machine.outcomes import horizon, last_outcome, outcome_key
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.history import historic_view, is_complete
 from mynode.mvcc.keyspace import ADVISORY, ROWS, TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE
@@ -399,9 +398,8 @@ class Roaming:
         if not self.has_other_runs:
             view, self._resumed = data.backend.newest_view(), None
             version = 0 if view is None else view.version
-            deferrable = block.is_deferrable if block.is_deferrable is None or _has_format(data) else None
             self._opening = Opening(
-                block.now, block.isolation, block.is_read_only, request.sequence, version, deferrable
+                block.now, block.isolation, block.is_read_only, request.sequence, version, block.is_deferrable
             )
         opening = self.seal.sealed(OPENING, self.ticket.session, self._opening) if block.can_time_out else None
         return Trail(opening=opening, replay=Replay.BEGINS)
@@ -425,8 +423,7 @@ class Roaming:
         draws = self._draws(data, request, version, None if completion is None else completion.runs)
         if self._has_locked and not self._has_told_locks and coordinator is not None:
             self._has_told_locks = True
-            if _has_format(data):
-                return Trail(draws, opening=FIRST_LOCK)
+            return Trail(draws, opening=FIRST_LOCK)
         return Trail(draws) if draws else None
 
     def _locks_anything(self, data: Facts, block: TransactionBlock) -> bool:
@@ -448,12 +445,10 @@ class Roaming:
         self._cursors, self._reloads = data.cursors.held_names(), data.needs_defaults
         locks = data.advisory.carried()
         only_locks = locks is not None and bool(locks.of_transaction) and not self._cursors and _only_locks(data)
-        is_new = bool(self._cursors or self._reloads or only_locks) and _has_format(data)
-        cursors = self._cursors if is_new else ()
-        pending = committed = _transactional(settings, data.temporary, cursors)
+        pending = committed = _transactional(settings, data.temporary, self._cursors)
         if block is not None:
             before = data.discarded[0] if data.discarded else data.temporary
-            committed = _transactional(block.settings, before, tuple(filter(data.cursors.outlives, cursors)))
+            committed = _transactional(block.settings, before, tuple(filter(data.cursors.outlives, self._cursors)))
         ticket = replace(
             self.ticket,
             node=data.node_id,
@@ -467,8 +462,8 @@ class Roaming:
             own_names=data.own_names,
             schemas=self.schemas,
             locks=locks,
-            only_locks=is_new and only_locks,
-            reloads=is_new and self._reloads,
+            only_locks=only_locks,
+            reloads=self._reloads,
         )
         has_settled, self.has_settled = self.has_settled, False
         if ticket == self.ticket and not is_move:
@@ -494,11 +489,6 @@ def _only_locks(data: Facts) -> bool:
 
 def _reads_committed(block: TransactionBlock | None) -> bool:
     return block is not None and block.coordinator is not None and block.coordinator.level is Level.READ_COMMITTED
-
-
-def _has_format(data: Facts) -> bool:
-    """Whether all nodes read `relay.Holding` and the newest fields of `session.tickets`."""
-    return all_read(data.backend.newest_view(), 5)
 
 
 def _may_have_met(view: ReadView, busy: bytes) -> bool:

@@ -24,12 +24,10 @@ from mynode.base.limits import (
 from mynode.base.sql_errors import (
     CannotChangeSettingError,
     InvalidParameterValueError,
-    PrerequisiteStateError,
     SqlError,
 )
 from mynode.machine.commands import RetainCommand
 from mynode.machine.outcomes import Committed, Conflicted, Refused
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.retention import retention_of
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
@@ -72,7 +70,6 @@ from mynode.transactions.coordinator import Submission
 from mynode.upgrade.isolation_levels import confirm_levels
 
 _DONE: Final = WriteResult(Completion("ALTER SYSTEM", -1))
-_FORMAT_OF_AUTO: Final = 5
 _NUMBER: Final = re.compile(r"\s*[+-]?[0-9]{1,18}\s*")
 _DURATION: Final = re.compile(r"\s*[+-]?[0-9.]+\s*[a-zA-Z]+\s*")
 _AGE: Final = Integer("s", 1, MAX_RETENTION_S)
@@ -145,14 +142,12 @@ def alter_system(transaction: Transaction, change: ast.AlterSystem, catalog: Cat
     return _DONE
 
 
-def alter_retention(submission: Submission, change: ast.AlterSystem, view: ReadView) -> Steps[Committed | Refused]:
+def alter_retention(submission: Submission, change: ast.AlterSystem) -> Steps[Committed | Refused]:
     """Propose a change of `history_retention`. It reads nothing, so it cannot conflict.
 
-    Raises `InvalidParameterValueError` or `PrerequisiteStateError`.
+    Raises `InvalidParameterValueError`.
     """
     text = ", ".join(change.values or ())
-    if text == AUTOMATIC_RETENTION and not all_read(view, _FORMAT_OF_AUTO):
-        raise PrerequisiteStateError(f'"{HISTORY_RETENTION}" cannot be "{text}" until all nodes are upgraded')
     age_s = _AGE.number(HISTORY_RETENTION, text) if _DURATION.fullmatch(text) else 0
     entries, result = RETENTION_ENTRIES if age_s else _retention_entries(change), encode_result(_DONE)
     command = RetainCommand(submission.session, submission.sequence, submission.floor, entries, result, age_s)

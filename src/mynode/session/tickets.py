@@ -39,7 +39,7 @@ class Transactional(Frozen):
     Attributes:
         settings: the values of SET.
         temporary: the schema of its temporary tables, if it has one.
-        cursors: the names of its cursors WITH HOLD, whose rows do not move. From format 5 on.
+        cursors: the names of its cursors WITH HOLD, whose rows do not move.
     """
 
     settings: Mapping[str, str] = {}
@@ -60,8 +60,8 @@ class Ticket(Frozen):
         pending: the state if the open transaction commits.
         own_names: the application's settings that were ever set.
         schemas: how many schemas for temporary tables it has begun.
-        reloads: whether it must read the stored defaults again. From format 5 on.
-        only_locks: whether its transaction has advisory locks, and a COMMIT would only release them. From format 5 on.
+        reloads: whether it must read the stored defaults again.
+        only_locks: whether its transaction has advisory locks, and a COMMIT would only release them.
     """
 
     session: SessionId
@@ -94,7 +94,6 @@ class Opening(Frozen):
     Attributes:
         sequence: the number of the statement that has begun its first run.
         version: one that existed then.
-        is_deferrable: from format 5 on.
     """
 
     now: datetime

@@ -33,7 +33,6 @@ from mynode.mvcc.keyspace import (
     EVENTS,
     INDEXES,
     ROWS,
-    STATEMENTS,
     TABLE_BYTES,
     revocation_key,
     table_of,
@@ -92,7 +91,6 @@ def implied_locks(writes: Iterable[Write], present: Iterable[bytes], staged: Ite
     for key, value in writes:
         rows[key] = FOR_UPDATE if value is None else FOR_NO_KEY_UPDATE
         starts.add(key[:TABLE_BYTES])
-    rows.pop(STATEMENTS, None)
     rows.pop(EVENTS, None)
     tables.update((table_of(start), ROW_EXCLUSIVE) for start in sorted(starts) if start[:1] in (ROWS, INDEXES))
     return tables | rows | dict.fromkeys(fences(starts), ROW_EXCLUSIVE)

@@ -31,7 +31,6 @@ from mynode.machine.commands import CollectCommand, FoldCommand, PartCommand, St
 from mynode.machine.outcomes import Committed, Outcome
 from mynode.machine.staging import next_fold
 from mynode.mvcc.chunks import Part, WriteChunk, decode_chunk, divided, gathered
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.keyspace import COUNTERS, ROWS, table_of
 from mynode.mvcc.overlay import OverlaidTree, without_overlays
 from mynode.mvcc.taken_ids import taken_in
@@ -97,7 +96,7 @@ def take_index(node: NodeId, earlier: LogIndex = 0) -> Steps[LogIndex]:
 
     A replay gets the `earlier` index of its original instead, unless that has been ended.
     """
-    if earlier and all_read((yield from open_view(OpenView(0))), 5):
+    if earlier:
         moved = yield from _propose_again_if_lost(TakeIdCommand(node, earlier), "the id")
         if isinstance(moved, Committed) and earlier in taken_in((yield from open_view(OpenView(moved.version)))):
             return earlier

@@ -39,7 +39,6 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import NO_NODE, LogIndex, NodeId, ProposalId, SessionId, Term, Version
 from mynode.base.limits import MAX_SESSIONS
 from mynode.machine.commands import BatchCommand
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.keyspace import ADVISORY, COUNTERS, LOADS, TABLE_BYTES
 from mynode.mvcc.locks import ACCESS_SHARE, BY_NAME, CONFLICTS, NOWAIT, ROW_EXCLUSIVE, Locks, Modes
 from mynode.mvcc.view import ReadView
@@ -578,7 +577,7 @@ class LockManager:
         if self._probes or self._loaded:
             self._follow_loads()
         if self._left:
-            for client, move in self._left if all_read(applied, 5) else ():
+            for client, move in self._left:
                 client.answers.append(Moved(move))
             self._left.clear()
         table = self.table

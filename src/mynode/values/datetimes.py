@@ -16,8 +16,6 @@ from typing import Final
 
 from msgspec import json
 
-from mynode.base.sql_errors import DatetimeOverflowError
-from mynode.base.versions import OLDER_MEMBERS
 from mynode.values.distant_times import DistantTimestamp, combined, date_of_ordinal, later, twin_of, with_real_year
 from mynode.values.infinite_times import (
     Infinite,
@@ -126,15 +124,8 @@ END_OF_DAY: Final = EndOfDay(*_LAST_CLOCK)
 
 
 def time_of_day(duration: timedelta) -> time:
-    """The time at this duration after midnight, up to a whole day. Raises the error of `check_end_of_day`."""
-    return check_end_of_day(END_OF_DAY) if duration == DAY else after_midnight(duration)
-
-
-def check_end_of_day[T: EndOfDay](value: T) -> T:
-    """Returns the value if all nodes can read it. Raises `DatetimeOverflowError`."""
-    if OLDER_MEMBERS.get()(()):
-        raise DatetimeOverflowError("the time 24:00 is out of range until all nodes are upgraded")
-    return value
+    """The time at this duration after midnight, up to a whole day."""
+    return END_OF_DAY if duration == DAY else after_midnight(duration)
 
 
 def with_offset(value: time, offset: timedelta) -> ZonedTime:

@@ -139,7 +139,7 @@ _MICROSECONDS: Final = Struct(">q")
 _ZONED_TIME: Final = Struct(">qi")
 _OFFSET: Final = Struct(">i")
 _END_OF_DAY: Final = bytes((24,))
-"""In place of the microseconds. Release 0.4.0 would read those as 00:00, but rejects this."""
+"""In place of the microseconds."""
 _INTERVAL: Final = Struct(">iiq")
 _SPECIAL_NUMERICS: Final = {
     b"NaN": NAN,

@@ -42,7 +42,7 @@ STATEMENT = BatchedStatement(SESSION, 3, 7, "UPDATE t SET a = ?", b"\x91\x01", (
 MESSAGES: list[PeerMessage] = [
     BatchRequests(2, 5, [(1, STATEMENT), (2, COMMIT)]),
     BatchAnswers(5, [(1, Settled(9, b"result", {4: 10}, True)), (2, Lost())]),
-    BatchAnswers(5, [(3, Blocked(LOCKS, is_unsure=True)), (4, Returned(is_unsure=False, is_unfit=True))]),
+    BatchAnswers(5, [(3, Blocked(LOCKS, is_unsure=True)), (4, Returned(is_unsure=False))]),
     LockRequests(2, 5, 0, [Hold(HOLDER, LOCKS), Acquire(HOLDER, 1, LOCKS), Release(7, LOCKS), Release(7, None)]),
     LockAnswers(5, 0, 1, [Queued(1), Granted(1, 90), Busy(2, list(LOCKS)), Deadlocked(3, [7, 8])]),
     LockAnswers(5, None, 0, []),
@@ -61,6 +61,12 @@ def decode(messages: list[PeerMessage]) -> list[PeerMessage]:
 @pytest.mark.parametrize("message", MESSAGES)
 def test_a_message_comes_out_as_it_went_in(message: PeerMessage) -> None:
     assert decode([message]) == [message]
+
+
+def test_the_unused_fields_of_the_last_release_are_ignored() -> None:
+    sent = [(83, 2, 5, [], 0), (84, 5, [(4, (4, True, False))])]
+    received = list(decode_peer_messages(msgpack.packb([(79, msgpack.packb(each)) for each in sent])))
+    assert received == [BatchRequests(2, 5, []), BatchAnswers(5, [(4, Returned(is_unsure=True))])]
 
 
 def test_messages_of_raft_and_of_the_batcher_share_a_frame() -> None:

@@ -21,7 +21,6 @@ from mynode.base.errors import MyNodeError
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.log import Log
 from mynode.machine.commands import EndIdsCommand
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.taken_ids import taken_in
 from mynode.session.backends import Backends
 
@@ -88,7 +87,7 @@ class ReaperActor:
         for node, indexes in ended.items():
             if not indexes:
                 continue
-            command = EndIdsCommand(tuple(indexes), node if all_read(view, 5) else 0)
+            command = EndIdsCommand(tuple(indexes), node)
             try:
                 await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
             except MyNodeError as error:

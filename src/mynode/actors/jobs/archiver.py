@@ -39,7 +39,6 @@ from mynode.base.log import Log
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
 from mynode.mvcc import keyspace
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.slots import BACKUP_SLOT, Slot, find_slot
 from mynode.mvcc.view import ReadView
@@ -47,7 +46,6 @@ from mynode.mvcc.view import ReadView
 log = Log(__name__)
 
 _ID_BYTES: Final = 8
-_FORMAT_WITH_URL: Final = 5
 
 
 class BackupAge:
@@ -214,7 +212,6 @@ class Archiver:
         view = self._slots.newest_view()
         if (standing := standing_of(view)) is not None:
             since_ms = 0 if is_restorable else standing.behind_since_ms or self._now_ms()
-            url = url if all_read(view, _FORMAT_WITH_URL) else ""
             await self._store(replace(standing, behind_since_ms=since_ms, url=url), view)
         self._failure.value = ""
 

@@ -21,7 +21,6 @@ from mynode.actors.shared.releases import PeerReleases
 from mynode.actors.shared.tracer import Traces
 from mynode.base.ids import NodeId, Version
 from mynode.base.pausing import NodeRequest, wait_for
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.view import ReadView
 from mynode.session.host import Host, ReadFigures
 from mynode.session.notification_log import NotificationLog
@@ -104,7 +103,7 @@ class NodeHost(Host):
 
     def _ask_peers(self, request: ReadCounts | Reset) -> Sequence[object]:
         peers = peers_for(None, self.node_id, self.raft.membership)
-        return wait_for(request) if peers and all_read(self.newest.value, 5) else [None] * len(peers)
+        return wait_for(request) if peers else ()
 
     @override
     def locks(self, question: ListLocks | ListWaits) -> LockList | None:

@@ -53,7 +53,6 @@ from mynode.base.pausing import paced
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, ProgramLimitExceededError
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
-from mynode.mvcc.cluster_version import all_read
 from mynode.mvcc.keyspace import ADVISORY, revocation_key
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
@@ -79,8 +78,6 @@ from mynode.transactions.lock_messages import (
     Probed,
     Queued,
     Reacquire,
-    Release,
-    ReleaseAgain,
     TurnedAway,
 )
 from mynode.transactions.lock_report import report
@@ -264,7 +261,7 @@ class LockService(FrontLocks):
                         self._release_orphan(lock.holder.pid)
                     self._number += 1
                     self._asks[self._number] = _Ask(reply, lock.timeout_ms)
-                    kind = Reacquire if lock.is_replay and all_read(self._access.newest_view, 5) else Acquire
+                    kind = Reacquire if lock.is_replay else Acquire
                     self._client.acquire(kind(lock.holder, self._number, lock.locks))
             case Unlock(releases):
                 self._unlock(releases)
@@ -399,12 +396,7 @@ class LockService(FrontLocks):
                     self._release_orphan(release.holder.pid)
                 self._client.announce(release, is_urgent=is_urgent)
             else:
-                self._release(release, is_urgent=is_urgent)
-
-    def _release(self, release: Release, *, is_urgent: bool) -> None:
-        if isinstance(release, ReleaseAgain) and not all_read(self._access.newest_view, 5):
-            release = Release(release.pid, release.kept)
-        self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
+                self._asks.pop(self._client.release(release, is_urgent=is_urgent) or 0, None)
 
     def _release_orphan(self, pid: int) -> None:
         self._orphans.pop(pid, None)

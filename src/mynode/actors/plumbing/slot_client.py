@@ -36,8 +36,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.commands import SlotCommand, TransactionCommand
 from mynode.machine.outcomes import Committed
-from mynode.mvcc.cluster_version import all_read
-from mynode.mvcc.events import EVENTS_FORMAT, Recorded, encode, framed
+from mynode.mvcc.events import Recorded, encode, framed
 from mynode.mvcc.journal import ChangeReader, Commit
 from mynode.mvcc.keyspace import EVENTS, DatabaseId
 from mynode.mvcc.readset import ReadSet
@@ -151,7 +150,7 @@ class SlotClient:
         def created(slot: Slot | None, view: ReadView) -> Slot:
             if slot is None:
                 _check_room(view)
-                waits = database is not None and all_read(view, EVENTS_FORMAT)
+                waits = database is not None
                 holder = creator.pid if waits or creator.is_temporary else 0
                 recording = Recording.WAITING if waits else Recording.OPTIONAL
                 return replace(draft, holder=holder, is_temporary=holder > 0, recording=recording)

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import msgspec
 
-from mynode.base.frozen import Frozen, without_last_defaults
+from mynode.base.frozen import Frozen
 from mynode.mvcc import keyspace
 from mynode.mvcc.journal import ChangeReader
 from mynode.mvcc.slots import BACKUP_SLOT, find_slot
@@ -17,7 +17,7 @@ class Standing(Frozen):
     Attributes:
         owner: a random id, which the manifest repeats.
         behind_since_ms: no later moment can be restored, whatever the slot says; 0 if only the slot counts.
-        url: where the cluster has last seen its manifest; empty if nowhere, and before the cluster version 5.
+        url: where the cluster has last seen its manifest; empty if nowhere, and in a record of format 4.
     """
 
     owner: bytes
@@ -25,8 +25,8 @@ class Standing(Frozen):
     url: str = ""
 
     def encoded(self) -> bytes:
-        """The stored form. Without a `url`, the previous release can read it."""
-        return msgspec.msgpack.encode(without_last_defaults(self))
+        """The stored form."""
+        return msgspec.msgpack.encode(self)
 
 
 def standing_of(view: ReadView) -> Standing | None:

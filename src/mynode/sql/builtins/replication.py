@@ -23,7 +23,6 @@ from mynode.base.sql_errors import (
 )
 from mynode.mvcc.events import encode
 from mynode.mvcc.keyspace import EMITTERS
-from mynode.mvcc.older_log import OlderLog
 from mynode.mvcc.slots import Position, Slot, check_valid, current_position
 from mynode.relation.composites import OBJECT_NAMER
 from mynode.relation.events import Emitted
@@ -118,10 +117,8 @@ def _emit(context: ExecutionContext, is_transactional: bool, prefix: str, conten
         return lsn_of(_position(context))
     if not transaction.view.feed.has_readers:
         awaited(node_slots().fresh_view)  # A statement that writes may run before its node knows of a new slot.
-    if not (feed := transaction.view.feed).has_readers:
+    if not transaction.view.feed.has_readers:
         return lsn_of(_position(context))
-    if not feed.takes_events:
-        raise _not_upgraded()
     data = content.encode() if isinstance(content, str) else bytes(content)
     message = Emitted(transaction.database, prefix, data, is_transactional)
     if not is_transactional:
@@ -133,18 +130,10 @@ def _emit(context: ExecutionContext, is_transactional: bool, prefix: str, conten
             "this query cannot emit a transactional message, because it runs as a plain read",
             hint="Run it in a transaction.",
         )
-    if isinstance(transaction.recorded_events(), OlderLog):
-        raise _not_upgraded()
+    transaction.recorded_events()
     transaction.lasting_writes.record(encode(message))
     transaction.lasting_writes.put(EMITTERS + context.backend().pid.to_bytes(4), b"")
     return lsn_of(_position(context))
-
-
-def _not_upgraded() -> PrerequisiteStateError:
-    return PrerequisiteStateError(
-        "logical messages cannot be emitted until all nodes are upgraded",
-        hint="Start the new version on all nodes, and run the transaction again.",
-    )
 
 
 def _changes(

@@ -20,7 +20,7 @@ from mynode.sql.plan.expressions import Call, Expression, ParameterValue
 from mynode.sql.syntax import ast
 from mynode.values.arrays import change_elements, even
 from mynode.values.casts import CastLevel, check_bigint, find_cast
-from mynode.values.datetimes import EndOfDay, check_end_of_day, in_utc
+from mynode.values.datetimes import in_utc
 from mynode.values.text import check_text, parse_text, parse_texts, text_parser
 from mynode.values.types import (
     REGISTERED,
@@ -242,8 +242,8 @@ def _step(wanted: SqlType, python_type: type) -> Callable[..., Value] | None:
         read = _element_reader(wanted.element.base)
         return lambda array: change_elements(even(array), read)
     given = type_of_python(python_type)
-    check: Callable[..., Value] | None = check_end_of_day if issubclass(python_type, EndOfDay) else None
-    check = check_bigint if python_type is WideInteger else in_utc if given is TIMESTAMPTZ else check
+    check: Callable[..., Value] | None
+    check = check_bigint if python_type is WideInteger else in_utc if given is TIMESTAMPTZ else None
     cast = None if given is None else find_cast(given, wanted, CastLevel.IMPLICIT)
     if cast is None:
         return check

@@ -8,7 +8,7 @@ from typing import Final
 from mynode.base.errors import InvariantViolation
 from mynode.base.frozen import replace
 from mynode.base.sql_errors import FeatureNotSupportedError
-from mynode.mvcc.events import Events, encode
+from mynode.mvcc.events import encode
 from mynode.mvcc.keyspace import after_prefix
 from mynode.mvcc.locks import ACCESS_EXCLUSIVE
 from mynode.mvcc.transaction import Transaction
@@ -227,7 +227,7 @@ def truncate(node: plan.Truncate) -> Execute:
 
     def run(context: ExecutionContext) -> Completion:
         transaction = context.transaction
-        if type(transaction.recorded_events()) is Events:
+        if transaction.recorded_events() is not None:
             ids = [_current(transaction, table.key).id for table in node.tables]
             transaction.writes.record(encode(Truncated(ids, node.options)))
         for table in node.tables:
@@ -252,8 +252,7 @@ def _few_keys(transaction: Transaction, table: Table) -> list[tuple[bytes, bytes
     """The ranges of the table's keys, if TRUNCATE can delete these one by one.
 
     It cannot if rows that it does not see would make it fail, or if a statement that has called it must notice.
-    Nor can it while events are recorded: an empty table would leave no write, and so no commit for its event. During an
-    upgrade, the older nodes would also publish it as a DELETE.
+    Nor can it while events are recorded: an empty table would leave no write, and so no commit for its event.
     """
     if transaction.notes.keeps_view or transaction.notes.statements > 1 or transaction.writes.events is not None:
         return None
