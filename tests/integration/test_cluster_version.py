@@ -1,22 +1,42 @@
-"""The cluster version: when it rises, what waits for it, and the migration that follows."""
+"""The cluster version: which one a cluster begins with, what waits for the newest, and the migration."""
 
-from unittest.mock import patch
+from enum import Enum
+from functools import partial
+from random import Random
+from unittest.mock import AsyncMock, patch
 
+import msgpack
 import pytest
 import trio
 from structlog.testing import capture_logs
 
+from mynode.actors.jobs.upgrader import Upgrader
+from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.ports import Hello
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT, UNVERSIONED_FORMAT
-from mynode.mvcc.cluster_version import cluster_version
+from mynode.machine.commands import TransactionCommand
+from mynode.machine.outcomes import Committed
+from mynode.mvcc.cluster_identity import drawn_record
+from mynode.mvcc.cluster_version import (
+    KEY,
+    VersionRecord,
+    has_newest_format,
+    is_founded,
+    require_newest_format,
+)
+from mynode.mvcc.keyspace import IDENTITY
+from mynode.mvcc.readset import ReadSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
 from mynode.upgrade import migration
 from mynode.values import rules
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.support.trials import founded_by_release
 
-CHANGES = ["CREATE TABLE u ()", "CREATE TEMP TABLE u ()", "CREATE DATABASE d", "CREATE ROLE r"]
+CHANGES = ["CREATE TABLE u ()", "CREATE TEMP TABLE v ()", "CREATE DATABASE d", "CREATE ROLE r"]
+Planned = Enum("Planned", {"TELEPATHY": "telepathy"})
+"""It stands for `Feature`."""
 
 
 async def restart(cluster, *nodes):
@@ -31,32 +51,51 @@ async def restart(cluster, *nodes):
 async def older_cluster(nursery, *statements):
     """A cluster whose catalog was written without the version, and without the mark of isolation levels."""
     cluster = InProcessCluster(3, seed=1, nursery=nursery)
-    client = await restart(cluster, 1, 2, 3)
-    await trio.sleep(1)
-    with patch("mynode.relation.catalog.require_newest"), patch("mynode.relation.databases.require_newest"):
+    with (
+        patch.object(Upgrader, "run", AsyncMock()),
+        patch("mynode.relation.catalog.keep_version"),
+        patch("mynode.relation.databases.keep_version"),
+    ):
+        client = await restart(cluster, 1, 2, 3)
         for sql in ("CREATE TABLE t (id SERIAL)", *statements):
             await client.execute(sql)
+        await trio.sleep(1)
+    return cluster
+
+
+async def cluster_of_release(nursery, format_=PREVIOUS_FORMAT, size=3):
+    cluster = InProcessCluster(size, seed=1, nursery=nursery)
+    with founded_by_release(format_):
+        client = await restart(cluster, *range(1, size + 1))
+        await client.execute("CREATE TABLE t (id SERIAL)")
+        await trio.sleep(1)
+    return cluster
+
+
+async def empty_cluster_of_0_5_0(nursery):
+    """It has an identity, but no version. Its nodes store none until they are restarted."""
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    with patch.object(Upgrader, "run", AsyncMock()):
+        await restart(cluster, 1, 2, 3)
+        await trio.sleep(1)
+    await store(cluster, IDENTITY, drawn_record(Random(1)))
+    return cluster
+
+
+async def store(cluster, key, value):
+    access = cluster.nodes[1].sql.access
+    version = (await access.open_fresh_view()).version
+    command = TransactionCommand(Random(version).randbytes(16), 1, version, version, ReadSet(), ((key, value),), b"")
+    assert isinstance(await access.propose(command, Reply(), trio.current_time() + 10), Committed)
     await trio.sleep(1)
-    return cluster
-
-
-async def cluster_of_the_last_release(nursery):
-    with patch("mynode.mvcc.cluster_version.FORMAT", PREVIOUS_FORMAT):
-        cluster = InProcessCluster(3, seed=1, nursery=nursery)
-        with patch("mynode.actors.jobs.upgrader.FORMAT", PREVIOUS_FORMAT):
-            client = await restart(cluster, 1, 2, 3)
-            await trio.sleep(1)
-            await client.execute("CREATE TABLE t (id SERIAL)")
-            await trio.sleep(1)
-    return cluster
 
 
 def greet(node, peer, format_):
     node.greet(peer, None, Hello(node.raft.membership.incarnations[peer], "", format=format_))
 
 
-def versions(cluster):
-    return {cluster_version(node.newest_view.value) for node in cluster.nodes.values()}
+def records(cluster):
+    return {tuple(msgpack.unpackb(node.newest_view.value.get(KEY))) for node in cluster.nodes.values()}
 
 
 def warnings(cluster):
@@ -64,67 +103,91 @@ def warnings(cluster):
 
 
 @pytest.mark.parametrize(
-    ("made", "version"), [(older_cluster, UNVERSIONED_FORMAT), (cluster_of_the_last_release, PREVIOUS_FORMAT)]
+    ("made", "origin"),
+    [
+        (older_cluster, UNVERSIONED_FORMAT),
+        (partial(cluster_of_release, format_=4), 4),
+        (cluster_of_release, PREVIOUS_FORMAT),
+        (empty_cluster_of_0_5_0, 5),
+    ],
 )
-async def test_the_version_rises_once_every_member_was_heard(nursery, autojump_clock, made, version):
+async def test_older_data_gets_the_last_format_at_once_and_keeps_it(nursery, autojump_clock, made, origin):
     cluster = await made(nursery)
     client = await restart(cluster, 1, 2)
-    await client.execute("INSERT INTO t DEFAULT VALUES")
-    for sql in (*CHANGES, "DROP TABLE t", "ALTER SYSTEM SET work_mem = '9MB'"):
-        with pytest.raises(MyNodeError, match="until all nodes are upgraded") as refusal:
-            await client.execute(sql)
-        assert (refusal.value.sqlstate, refusal.value.detail) == ("55000", "Still to be upgraded: node 3.")
-    assert versions(cluster) == {version}
-    assert "are upgraded and started: node 3" in warnings(cluster)
-
+    for node in cluster.nodes.values():
+        greet(node, 3, PREVIOUS_FORMAT)
+    for sql in (*CHANGES, "ALTER SYSTEM SET history_retention = 'auto'", "ALTER SYSTEM SET work_mem = '9MB'"):
+        await client.execute(sql)
     await cluster.start(3)
     await trio.sleep(3)
-    assert versions(cluster) == {FORMAT}
-    assert "are upgraded" not in warnings(cluster)
-    await (await restart(cluster, 1, 2)).execute(CHANGES[0])
+    assert records(cluster) == {(PREVIOUS_FORMAT, origin)}
+    view = cluster.nodes[3].newest_view.value
+    assert not has_newest_format(view)
+    with pytest.raises(MyNodeError, match="cannot use telepathy until the upgrade's trial has ended") as refusal:
+        require_newest_format(view, Planned.TELEPATHY)
+    assert (refusal.value.sqlstate, "`mynode upgrade finish`" in refusal.value.hint) == ("55000", True)
 
 
 async def test_what_the_last_release_can_do_works_during_the_upgrade(nursery, autojump_clock):
-    client = await restart(await cluster_of_the_last_release(nursery), 1, 2)
+    client = await restart(await cluster_of_release(nursery), 1, 2)
     await client.execute("SELECT pg_create_logical_replication_slot('feed', 'pgoutput'), pg_current_snapshot()")
-    values = "'infinity'::interval, '0044-03-15 BC'::date, '[0:1]={1,2}'::integer[]"
+    values = "'infinity'::interval, '0044-03-15 BC'::date, '[0:1]={1,2}'::integer[], '24:00'::time"
     rows = await client.execute(f"INSERT INTO t DEFAULT VALUES RETURNING id, {values}")
     assert rows == await client.execute(f"SELECT id, {values} FROM t")
 
 
-async def test_a_change_of_the_schema_need_not_wait_for_the_leader_to_raise_the_version(nursery, autojump_clock):
-    cluster = await cluster_of_the_last_release(nursery)
-    assert versions(cluster) == {PREVIOUS_FORMAT}
-    await SqlClient(cluster.nodes[2]).execute(CHANGES[0])
-    await trio.sleep(1)
-    assert versions(cluster) == {FORMAT}
-
-
 @pytest.mark.parametrize("first", CHANGES)
-async def test_an_empty_cluster_waits_only_for_members_that_are_known_to_be_older(nursery, autojump_clock, first):
-    cluster = InProcessCluster(3, seed=1, nursery=nursery)
-    await restart(cluster, 1, 2, 3)
+async def test_the_first_change_of_an_empty_cluster_does_not_end_its_trial(nursery, autojump_clock, first):
+    cluster = await empty_cluster_of_0_5_0(nursery)
+    await SqlClient(cluster.nodes[2]).execute(first)
     await trio.sleep(1)
-    await cluster.crash(3)
-    greet(cluster.nodes[1], 3, PREVIOUS_FORMAT)
-    with pytest.raises(MyNodeError, match="until all nodes are upgraded"):
-        await SqlClient(cluster.nodes[1]).execute(first)
-    await (await restart(cluster, 1, 2)).execute(first)
-    assert versions(cluster) == {FORMAT}
+    assert records(cluster) == {(PREVIOUS_FORMAT, 5)}
 
 
-async def test_the_upgrade_finishes_if_an_older_node_has_made_the_first_table(nursery, autojump_clock):
-    cluster = await cluster_of_the_last_release(nursery)  # It was empty when the leader last looked for work.
-    for format_ in (PREVIOUS_FORMAT, FORMAT):
-        assert versions(cluster) == {PREVIOUS_FORMAT}
-        for number, node in cluster.nodes.items():
-            greet(node, number % 3 + 1, format_)
-        await trio.sleep(3)
-    assert versions(cluster) == {FORMAT}
+@pytest.mark.parametrize("first", CHANGES[:2])
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+async def test_an_open_transaction_does_not_lower_the_version(nursery, autojump_clock, level, first):
+    cluster = await empty_cluster_of_0_5_0(nursery)
+    client = SqlClient(cluster.nodes[2])
+    for sql in (f"BEGIN ISOLATION LEVEL {level}", first):
+        await client.execute(sql)
+    await store(cluster, KEY, VersionRecord(FORMAT, 5).encoded())
+    with pytest.raises(MyNodeError) as refusal:
+        await client.execute("COMMIT")
+    assert (refusal.value.sqlstate, records(cluster)) == ("40001", {(FORMAT, 5)})
+
+
+@pytest.mark.parametrize("first", CHANGES[:2])
+@pytest.mark.parametrize("level", ["READ COMMITTED", "SERIALIZABLE"])
+async def test_a_new_cluster_has_the_newest_format_before_it_is_founded(nursery, autojump_clock, level, first):
+    async def run_later(upgrader):
+        await may_found.wait()
+        await run(upgrader)
+
+    cluster, may_found, run = InProcessCluster(3, seed=1, nursery=nursery), trio.Event(), Upgrader.run
+    with patch.object(Upgrader, "run", run_later):
+        client = await restart(cluster, 1, 2)
+        for sql in ("ALTER SYSTEM SET history_retention = 'auto'", f"BEGIN ISOLATION LEVEL {level}", first):
+            await client.execute(sql)
+    require_newest_format(view := cluster.nodes[1].newest_view.value, Planned.TELEPATHY)
+    assert not is_founded(view)
+    may_found.set()
+    await trio.sleep(1)
+    assert records(cluster) == {(FORMAT, FORMAT)}
+    await client.execute("COMMIT")
+
+
+async def test_a_cluster_that_is_founded_with_an_older_member_is_on_trial(nursery, autojump_clock):
+    cluster = InProcessCluster(3, seed=1, nursery=nursery)
+    for node in (1, 2):
+        (await cluster.start(node)).releases.admit(3, PREVIOUS_FORMAT, None)
+    await cluster.leader()
+    await trio.sleep(1)
+    assert records(cluster) == {(PREVIOUS_FORMAT, PREVIOUS_FORMAT)}
 
 
 @pytest.mark.parametrize(
-    ("format_", "advice"), [(UNVERSIONED_FORMAT, "stop all nodes"), (PREVIOUS_FORMAT, "install MyNode")]
+    ("format_", "advice"), [(PREVIOUS_FORMAT - 1, "stop all nodes"), (PREVIOUS_FORMAT, "install MyNode")]
 )
 async def test_a_node_refuses_a_peer_that_is_too_old_and_says_so(nursery, autojump_clock, format_, advice):
     cluster = InProcessCluster(3, seed=1, nursery=nursery)

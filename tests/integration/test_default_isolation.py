@@ -1,14 +1,15 @@
 """PostgreSQL's clients begin at READ COMMITTED, unless the cluster is older than that rule."""
 
+from contextlib import AsyncExitStack
 from unittest.mock import AsyncMock, patch
 
 import trio
 
 from mynode.actors.jobs.upgrader import Upgrader
-from mynode.base.versions import PREVIOUS_FORMAT
 from mynode.mvcc.cluster_identity import identity_of
 from mynode.verification.simulation.in_process import SqlClient
 from tests.support.proxied import Client, proxied
+from tests.support.trials import founded_by_release
 
 LEVEL = "SHOW transaction_isolation"
 DESCRIBED = "SELECT setting, boot_val, reset_val, source FROM pg_settings WHERE name = 'default_transaction_isolation'"
@@ -84,9 +85,9 @@ async def test_an_older_cluster_in_which_nothing_was_defined(nursery, autojump_c
 
 
 async def test_an_older_cluster_stays_serializable(nursery, autojump_clock):
-    async with proxied(nursery) as site:
-        with patch("mynode.mvcc.cluster_version.FORMAT", PREVIOUS_FORMAT):
-            await SqlClient(site.cluster.nodes[1]).execute("CREATE TABLE t ()")
+    async with AsyncExitStack() as stack:
+        with founded_by_release(4):
+            site = await stack.enter_async_context(proxied(nursery, "CREATE TABLE t ()"))
         assert await levels(site) == ("serializable", "serializable")
         await restart(site)
         await trio.sleep(5)

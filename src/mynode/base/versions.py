@@ -28,9 +28,10 @@
 |        |         | the partitions that are not attached to an index                                             |
 |        |         | the events of commits (`mvcc.events`), and slots that need them                              |
 |        |         | requests for the counts of statements and tables (`sql.runtime.counts`)                      |
+| 6      | 0.6.0   | the cluster's format in the identity of a data directory (`storage.data_directory`)          |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, so it can always write
-`PREVIOUS_FORMAT`. What is new in `FORMAT` waits until `mvcc.cluster_version` has reached it.
+`PREVIOUS_FORMAT`. What is new in `FORMAT` waits until the upgrade's trial has ended; see `mvcc.cluster_version`.
 """
 
 from __future__ import annotations
@@ -44,16 +45,16 @@ from mynode.base.ids import NodeId
 __version__ = "0.6.0"
 POSTGRESQL_VERSION: Final = "18.6"
 POSTGRESQL_VERSION_NUMBER: Final = 180_006
-FORMAT: Final = 5
+FORMAT: Final = 6
 """The newest format that this program reads and writes."""
-PREVIOUS_FORMAT: Final = 4
+PREVIOUS_FORMAT: Final = 5
 """That of the last release, from which a rolling upgrade works."""
 UNVERSIONED_FORMAT: Final = 3
 """That of a catalog without a cluster version, which only releases before 0.4.0 wrote."""
 SERVER_VERSION: Final = f"{POSTGRESQL_VERSION} (MyNode {__version__})"
 
 type OlderMembers = Callable[[Collection[str]], Collection[NodeId]]
-"""Returns the members that may run an older release, or have other versions of these subjects (`values.rules`)."""
+"""Returns the members that may have other versions of these subjects (`values.rules`); for none, the older members."""
 
 
 def nobody(_subjects: Collection[str]) -> Collection[NodeId]:

@@ -1,91 +1,123 @@
-"""The cluster version: the format (`base.versions`) that all members read, as a replicated record.
+"""The cluster version: the format (`base.versions`) that the cluster writes, as a replicated record.
 
-| the state has                         | version              | so                                                |
-|---------------------------------------|----------------------|---------------------------------------------------|
-| no catalog yet                        | `FORMAT`             | its first change of the catalog writes the record |
-| a catalog without the record          | `UNVERSIONED_FORMAT` |                                                   |
-| the record: msgpack [version, origin] | the one stored       | older nodes are refused                           |
+| the state has                         | version           | origin               | the cluster is          |
+|---------------------------------------|-------------------|----------------------|-------------------------|
+| the record: msgpack [version, origin] | the one stored    | the one stored       |                         |
+| a catalog without the record          | `PREVIOUS_FORMAT` | `UNVERSIONED_FORMAT` | from before 0.4.0       |
+| only an identity                      | `PREVIOUS_FORMAT` | 5                    | from 0.5.0, and empty   |
+| none of these                         | `FORMAT`          | `FORMAT`             | new; see `is_founded`   |
 
-While the version is below `FORMAT`, nodes write `PREVIOUS_FORMAT` and change no catalog. `origin` is the version with
-which the cluster began, or `UNVERSIONED_FORMAT` if it is older still.
+`origin` is the version with which the cluster began. A stored version below `PREVIOUS_FORMAT` counts as that, because
+no older node can be a peer. While the version is below `FORMAT`, an upgrade is on trial (`mvcc.trial`): nodes write
+only what the last release reads. Code that needs `FORMAT` asks `has_newest_format` and otherwise does what the last
+release did, or calls `require_newest_format` with a `Feature`.
 
-Invariants: the version never falls, and it rises only when no member is known to be older. Everybody who raises it
-writes the same value without reading it, so they do not conflict. The record lies in the catalog's keyspace, so
-catalogs and plans are made anew when it changes.
+Invariants: the version never falls, and only the end of a trial raises it to `FORMAT`. The record lies in the catalog's
+keyspace, so catalogs and plans are made anew when it changes.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection
+from enum import Enum
 from typing import Final, NamedTuple
 
 import msgpack
 
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import PrerequisiteStateError
-from mynode.base.versions import FORMAT, OLDER_MEMBERS, UNVERSIONED_FORMAT
+from mynode.base.versions import FORMAT, OLDER_MEMBERS, PREVIOUS_FORMAT, UNVERSIONED_FORMAT
 from mynode.mvcc.keyspace import CATALOG, IDENTITY, ROWS
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 
 KEY: Final = CATALOG + b"v"
+_FOUNDED_WITHOUT_RECORD: Final = 5
+"""The format of the release that drew a new cluster's identity without writing the record."""
 
 
-class _Record(NamedTuple):
+class Feature(Enum):
+    """What needs `FORMAT`, and so waits for the end of a trial. `mynode status` lists the values.
+
+    A value is a noun phrase, as in `ADDRESS_LIMITS = "limits of addresses"`.
+    """
+
+
+class VersionRecord(NamedTuple):
+    """The record at `KEY`."""
+
     version: int
     origin: int
 
+    def encoded(self) -> bytes:
+        """The value of `KEY`."""
+        value: bytes = msgpack.packb(self)
+        return value
 
-def _record(view: ReadView) -> _Record:
+
+def has_newest_format(view: ReadView) -> bool:
+    """Whether work on this view may use `FORMAT`. It takes one look-up in the tree, and a true answer stays true.
+
+    A node that has not applied the first entries of its cluster takes that for new. So pass the view of a statement or
+    of an entry, or ask `is_founded` too.
+    """
+    return cluster_version(view) >= FORMAT
+
+
+def require_newest_format(view: ReadView, feature: Feature) -> None:
+    """Raise `PrerequisiteStateError` unless `has_newest_format`."""
+    if not has_newest_format(view):
+        raise PrerequisiteStateError(
+            f"cannot use {feature.value} until the upgrade's trial has ended",
+            hint="Run `mynode upgrade finish` to end it now. After that, no node can go back to the last release.",
+        )
+
+
+def version_record(view: ReadView) -> VersionRecord:
+    """The record as the table above gives it."""
     if (stored := view.get(KEY)) is not None:
-        return _Record(*msgpack.unpackb(stored))
-    version = FORMAT if is_empty(view) else UNVERSIONED_FORMAT
-    return _Record(version, version)
+        version, origin = msgpack.unpackb(stored)
+        return VersionRecord(max(version, PREVIOUS_FORMAT), origin)
+    if not _is_empty(view):
+        return VersionRecord(PREVIOUS_FORMAT, UNVERSIONED_FORMAT)
+    if view.get(IDENTITY) is not None or OLDER_MEMBERS.get()(()):
+        return VersionRecord(PREVIOUS_FORMAT, _FOUNDED_WITHOUT_RECORD)
+    return VersionRecord(FORMAT, FORMAT)
 
 
-def is_empty(view: ReadView) -> bool:
+def _is_empty(view: ReadView) -> bool:
     """Whether the catalog has never changed."""
     return not view.newest_exceeds(CATALOG, ROWS, 0)
 
 
+def is_founded(view: ReadView) -> bool:
+    """Whether the state shows the cluster's version. If not, the cluster is new, or this node is at its beginning."""
+    return view.get(IDENTITY) is not None or not _is_empty(view)
+
+
 def cluster_version(view: ReadView) -> int:
-    """A transaction on this view may write `FORMAT` only if this has reached it. It takes one look-up in the tree."""
-    return _record(view).version
-
-
-def all_read(view: ReadView | None, format_: int) -> bool:
-    """Whether all members are known to read this format, which is 5 or newer.
-
-    An empty catalog can also be that of older nodes, or of a node that is behind. Only an identity rules that out.
-    """
-    return view is not None and cluster_version(view) >= format_ and not (is_empty(view) and view.get(IDENTITY) is None)
+    """The format that a transaction on this view writes."""
+    return version_record(view).version
 
 
 def cluster_origin(view: ReadView) -> int:
     """The version with which the cluster began."""
-    return _record(view).origin
+    return version_record(view).origin
 
 
-def raised_record(view: ReadView, origin: int | None = None) -> bytes:
-    """The value of `KEY` that gives the cluster the version `FORMAT`. An empty cluster can be given an older origin."""
-    value: bytes = msgpack.packb(_Record(FORMAT, origin or cluster_origin(view)))
-    return value
+def keep_version(transaction: Transaction) -> None:
+    """Call this before each change of the catalog. The first one stores the version, which it would otherwise alter."""
+    view = transaction.view
+    if view.get(KEY) is None and _is_empty(view):
+        transaction.put(KEY, version_record(view).encoded())
 
 
-def require_newest(transaction: Transaction) -> None:
-    """Call this before each change of the catalog. It raises the version if that is still to be done.
-
-    Raises:
-        PrerequisiteStateError: a member may run an older release.
-    """
-    if transaction.view.get(KEY) != (raised := raised_record(transaction.view)):
-        if older := OLDER_MEMBERS.get()(()):
-            raise PrerequisiteStateError(
-                "the schema, roles and stored settings cannot be changed until all nodes are upgraded",
-                detail=f"Still to be upgraded: {named_nodes(older)}.",
-                hint="Start the new version on these nodes, or remove them from the cluster.",
-            )
-        transaction.put(KEY, raised)
+def replaces_version(writes: WriteSet, view: ReadView) -> bool:
+    """Whether `keep_version` has written another version than this newer view has, as when a trial has ended since."""
+    if (own := writes.values.get(KEY)) is None or view.get(KEY) is None:
+        return False
+    return VersionRecord(*msgpack.unpackb(own)).version != cluster_version(view)
 
 
 def named_nodes(nodes: Collection[NodeId]) -> str:

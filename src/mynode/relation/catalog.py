@@ -17,7 +17,7 @@ import msgpack
 from mynode.base.caches import cached
 from mynode.base.frozen import replace
 from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
-from mynode.mvcc.cluster_version import cluster_origin, require_newest
+from mynode.mvcc.cluster_version import cluster_origin, keep_version
 from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -510,10 +510,9 @@ def read_catalog(transaction: Transaction) -> None:
 def mark_changed(transaction: Transaction, schema: str = PUBLIC) -> None:
     """Note a change of the catalog, so that those who have read all of it conflict. Temporary schemas are exempt.
 
-    `transactions.schema_locks` decides which changes conflict with each other. Raises `PrerequisiteStateError`
-    during a rolling upgrade.
+    `transactions.schema_locks` decides which changes conflict with each other.
     """
-    require_newest(transaction)
+    keep_version(transaction)
     if is_temporary(schema):
         transaction.put(temporary_changed_key(transaction.database), b"")
         return

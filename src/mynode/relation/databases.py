@@ -20,7 +20,7 @@ from mynode.base.sql_errors import (
     InvalidParameterValueError,
     PrerequisiteStateError,
 )
-from mynode.mvcc.cluster_version import require_newest
+from mynode.mvcc.cluster_version import keep_version
 from mynode.mvcc.history import historic_view
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -145,7 +145,7 @@ def choose_stemmers(transaction: Transaction, database: Database, text: str | No
 def _add_name(transaction: Transaction, name: str, database: DatabaseId) -> None:
     if id_of_database(transaction, name) is not None:
         raise DuplicateDatabaseError(f'database "{name}" already exists')
-    require_newest(transaction)
+    keep_version(transaction)
     transaction.put(database_key(name), msgpack.packb(database))
 
 
@@ -189,7 +189,7 @@ def drop_database(transaction: Transaction, name: str) -> None:
     Concurrent transactions in that database conflict, because each has read its record.
     """
     database = find_database(transaction, name)
-    require_newest(transaction)
+    keep_version(transaction)
     if is_alias(name, database):
         remove_name(transaction, name)
         return

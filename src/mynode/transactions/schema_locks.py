@@ -23,7 +23,7 @@ Invariants:
 2. A transaction moves to a newer view, and proposes its entry, only if its guard holds there. The entry has read the
    whole catalog of that view. So the catalog stays consistent without any lock.
 3. A guard fails only where locks would have conflicted, and COMMIT takes the catalog's fence before it checks the
-   guard. So only a lost lock makes it fail.
+   guard. So only a lost lock makes it fail, or a new cluster version during a catalog's very first change.
 
 Validating the whole catalog from the start would be simpler, but then any two changes conflict.
 """
@@ -38,6 +38,8 @@ import msgpack
 from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import pause_if_due
+from mynode.mvcc.cluster_version import KEY as VERSION_KEY
+from mynode.mvcc.cluster_version import replaces_version
 from mynode.mvcc.keyspace import CATALOG, DatabaseId
 from mynode.mvcc.locks import CONFLICTS, FOR_SHARE, FOR_UPDATE, Locks
 from mynode.mvcc.view import ReadView
@@ -92,6 +94,8 @@ class SchemaGuard:
         newer = SchemaGuard(view)
         if not view.newest_exceeds(CATALOG, CATALOG_END, self._version):
             return newer
+        if replaces_version(writes, view):
+            return None
         own = self.locks(writes)
         changed = {key for key, _ in self.copy_records().items() ^ newer.copy_records().items()}
         if view.newest_exceeds(ACCESS_CHANGED, ACCESS_CHANGED + b"\0", self._version):  # Its value never changes.
@@ -163,7 +167,8 @@ def _record(key: bytes, value: bytes | None) -> _Record:
     elif kind is RecordKind.DEFAULTS:
         for scope in decode_defaults({key: value}):
             reader.uses |= {_object("role", scope.role), _object("database", scope.database)}
-    is_private = kind is RecordKind.MARK or (reader.is_temporary and reader.uses <= reader.temporary)
+    is_mark = kind is RecordKind.MARK and key != VERSION_KEY  # Whoever writes the version needs a guard.
+    is_private = is_mark or (reader.is_temporary and reader.uses <= reader.temporary)
     return _Record(reader.provides, {*reader.uses, _object("database", database)}, is_private)
 
 

@@ -1,6 +1,6 @@
-"""upgrader: raises the cluster version, draws the cluster's identity, and runs the migration.
+"""upgrader: stores the version and the identity of a new or an old cluster, and runs the `upgrade.migration`.
 
-every member has announced `FORMAT` ─► `mvcc.cluster_version` ─► `mvcc.cluster_identity` ─► `upgrade.migration`
+None of this needs `FORMAT`, so it does not wait for the end of a trial.
 """
 
 from __future__ import annotations
@@ -22,11 +22,10 @@ from mynode.base.errors import MyNodeError
 from mynode.base.ids import Version
 from mynode.base.log import Log
 from mynode.base.sql_errors import InvalidObjectDefinitionError
-from mynode.base.versions import FORMAT, __version__
 from mynode.machine.commands import TransactionCommand
 from mynode.machine.outcomes import Committed
 from mynode.mvcc.cluster_identity import drawn_record, identity_of
-from mynode.mvcc.cluster_version import KEY, cluster_origin, cluster_version, is_empty, raised_record
+from mynode.mvcc.cluster_version import KEY, cluster_origin
 from mynode.mvcc.keyspace import CATALOG, IDENTITY, ROWS, DatabaseId
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
@@ -88,7 +87,7 @@ class Upgrader:
             if tried is None or self._access.newest_view.newest_exceeds(CATALOG, ROWS, tried):
                 version, tried = self._access.newest_view.version, None
                 try:
-                    if await self._raise_version() and await self._draw_identity() and await self._migrate():
+                    if await self._store_records() and await self._migrate():
                         tried = version
                         if not self._failures:  # A node of another release can make more work at any time.
                             await self._releases.wait_for_change()
@@ -97,34 +96,21 @@ class Upgrader:
                     log.info("upgrade not finished yet", reason=error.message)
             await trio.sleep(RETRY_S)
 
-    async def _raise_version(self) -> bool:
-        """Whether the cluster has the newest version now."""
+    async def _store_records(self) -> bool:
+        """Store the cluster's version and its identity, unless it has them. Returns whether it has them now."""
         view = await self._access.open_fresh_view()  # A new leader may not have applied the log yet.
-        if cluster_version(view) >= FORMAT:
+        record = self._releases.version_record(view).encoded()
+        writes = [] if view.get(KEY) == record else [(KEY, record)]
+        if identity_of(view) is None:
+            writes.append((IDENTITY, drawn_record(self._random)))
+        if not writes:
             return True
-        if self._releases.older_members():
-            return False
-        session, writes = self._random.randbytes(16), ((KEY, raised_record(view)),)
-        command = TransactionCommand(session, 1, view.version, view.version, ReadSet(), writes, b"")
-        await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
-        if is_raised := cluster_version(await self._access.open_fresh_view()) >= FORMAT:
-            log.info("all nodes are upgraded", version=__version__)
-            self._warn_of_levels()
-        return is_raised
-
-    async def _draw_identity(self) -> bool:
-        """Whether the cluster has an identity now. Call it after `_raise_version`, which brings the view up to date."""
-        view = self._access.newest_view
-        if identity_of(view) is not None:
-            return True
-        if is_empty(view) and self._releases.older_members():  # It has the newest version, whoever its members are.
-            return False
-        reads, writes = ReadSet({IDENTITY: None}), [(IDENTITY, drawn_record(self._random))]
-        if (origin := self._releases.origin(view)) != cluster_origin(view):  # The identity would hide it.
-            reads, writes = ReadSet({KEY: None, IDENTITY: None}), [(KEY, raised_record(view, origin)), *writes]
+        reads = ReadSet({KEY: None, IDENTITY: None})
         command = TransactionCommand(self._random.randbytes(16), 1, view.version, view.version, reads, (*writes,), b"")
         outcome = await self._access.propose(command, Reply(), trio.current_time() + OUTCOME_PATIENCE_S)
-        return isinstance(outcome, Committed)
+        if is_stored := isinstance(outcome, Committed):
+            self._warn_of_levels()
+        return is_stored
 
     def _warn_of_levels(self) -> None:
         if isolation_levels.levels_were_off(self._access.newest_view):

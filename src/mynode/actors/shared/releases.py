@@ -1,12 +1,13 @@
 """Knows which release each peer runs, and refuses the streams of those that are too old.
 
-After a restart, a node cannot tell whether a silent member is an old one. So this only decides when the cluster version
-is raised (`actors.jobs.upgrader`); everything else follows the replicated record.
+After a restart, a node cannot tell whether a silent member is an old one. So what a node writes never depends on this,
+but on the replicated `mvcc.cluster_version`.
 """
 
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from typing import Final
 
 import trio
 
@@ -17,13 +18,15 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.base.log import Log
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT, __version__
-from mynode.mvcc.cluster_identity import identity_of
-from mynode.mvcc.cluster_version import cluster_origin, cluster_version, is_empty, named_nodes
+from mynode.mvcc.cluster_version import VersionRecord, has_newest_format, is_founded, version_record
 from mynode.mvcc.view import ReadView
 from mynode.upgrade import isolation_levels
 from mynode.values.rules import differing
 
 log = Log(__name__)
+
+_BEFORE_IDENTITIES: Final = 4
+"""A format; see `base.versions`."""
 
 
 class Announced(Frozen):
@@ -56,13 +59,19 @@ class PeerReleases:
     def announced(self, known: Announced) -> None:
         self._formats, self._other_rules, self._has_run_before = known.formats, known.other_rules, known.has_run_before
 
-    def origin(self, view: ReadView) -> int:
-        """Like `cluster_origin`, for a fresh view. It also knows an older cluster in which nothing was ever defined.
+    def version_record(self, view: ReadView) -> VersionRecord:
+        """The record that the cluster has or is to get, for a fresh view.
 
-        That has no identity although this node has run in it before, whereas a new cluster draws one at once.
+        A cluster from before 0.5.0 in which nothing was ever defined looks new, but this node has run in it before.
         """
-        is_older = self._has_run_before and is_empty(view) and identity_of(view) is None
-        return PREVIOUS_FORMAT if is_older else cluster_origin(view)
+        if is_founded(view):
+            return version_record(view)
+        version = PREVIOUS_FORMAT if self.older_members() else FORMAT
+        return VersionRecord(version, _BEFORE_IDENTITIES if self._has_run_before else version)
+
+    def origin(self, view: ReadView) -> int:
+        """Like `cluster_origin`, for a fresh view; see `version_record`."""
+        return self.version_record(view).origin
 
     def admit(self, peer: NodeId, format_: int, rules: Mapping[str, str] | None) -> None:
         """A peer opens a stream. Raises `ProtocolViolationError` if its release is too old."""
@@ -88,25 +97,23 @@ class PeerReleases:
                 f"node {peer} runs a release that is too old to work with MyNode {__version__}; "
                 "stop all nodes, upgrade them, and start them again"
             )
-        if format_ < cluster_version(view) and not is_empty(view):
+        if format_ < FORMAT and is_founded(view) and has_newest_format(view):
             return f"node {peer} runs an older release than the cluster; install MyNode {__version__} on it"
         return None
 
     def older_members(self, subjects: Collection[str] = ()) -> list[NodeId]:
-        """The members that may run an older release, or have other versions of these subjects of `values.rules`.
+        """The members that have last announced an older release.
 
-        A silent member counts only if it has ever run; without subjects, only if the data is of an older release. A
-        replica's release never counts: once it is too old, it is refused. Its rules do, because it reads the indexes.
+        With subjects of `values.rules`, those that may have other versions of them instead. Then a silent member counts
+        too, if it has ever run.
         """
-        membership, assumed = self._raft.membership, cluster_version(self._newest.value)
+        membership = self._raft.membership
+        if not subjects:
+            return [member for member in membership.members if self._formats.get(member, FORMAT) < FORMAT]
         return [
             member
             for member in membership.members
-            if (
-                self._formats.get(member, assumed if member in membership.incarnations else FORMAT) < FORMAT
-                and member not in membership.replicas
-            )
-            or not self._other_rules.get(
+            if not self._other_rules.get(
                 member, frozenset(subjects if member in membership.incarnations else ())
             ).isdisjoint(subjects)
         ]
@@ -115,8 +122,6 @@ class PeerReleases:
         """What the operator should know; see `NodeStatus.warnings`."""
         view = self._newest.value
         found = [reason for member in self._raft.membership.members if (reason := self._refusal(member))]
-        if cluster_version(view) < FORMAT and (older := self.older_members()):
-            found.append(f"the schema cannot be changed until these are upgraded and started: {named_nodes(older)}")
         for member in self._raft.membership.members:
             if subjects := self._other_rules.get(member):
                 found.append(f"node {member} has other rules for indexes than this one: {', '.join(sorted(subjects))}")

@@ -25,7 +25,6 @@ from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, SqlError
-from mynode.base.versions import FORMAT
 from mynode.relation.catalog import Catalog, current_table
 from mynode.relation.catalog_codec import decode_schema, encode_schema
 from mynode.relation.definitions import is_bound, uses_in
@@ -50,6 +49,8 @@ from mynode.sql.syntax import ast
 from mynode.values.time_zones import session_zone
 from mynode.values.types import BPCHAR, REAL, TIMESTAMPTZ, SqlType, is_user_defined
 
+_FORMAT_OF_COPIES: Final = 5
+"""Their `Routine.written_in`. It never changes, because copies are compared, also by the last release."""
 _WORD: Final = re.compile(r"\w+")
 _CALL: Final = re.compile(r'(\w+)"?\s*\(')
 
@@ -175,7 +176,7 @@ def _copies(index: Index, catalog: Catalog, old: Copies) -> bytes | None:
             parallel="u",
             cost=None,
             rows=None,
-            written_in=FORMAT,
+            written_in=_FORMAT_OF_COPIES,
         )
         for _, each in sorted(routines.items())
     ]

@@ -21,6 +21,8 @@ from mynode.sql.analysis.older_definitions import BUILT_IN_SINCE
 from mynode.sql.syntax.keywords import quoted
 from mynode.sql.syntax.tokens import STRING, Token, tokenize
 
+_LAST_NEW_NAMES: Final = max(BUILT_IN_SINCE.values())
+"""The format of the last release that has added built-in names."""
 _CALL: Final = re.compile(r'(?<![\w."$])"?(\w++)"?\s*+\(')
 _TYPE: Final = re.compile(r'(?:::|\bas\b|(?:\bdeclare\b|;)\s*+\w++(?:\s++constant\b)?)\s*+"?(box|point)\b"?(?![.(])')
 """The name of a type in a cast or a declaration. It also finds aliases."""
@@ -45,7 +47,7 @@ def older_bodies(catalog: Catalog) -> Iterator[Routine]:
     """Those of earlier releases that are quoted, unless their search paths put `pg_catalog` behind other schemas."""
     for routine in catalog.routines.values():
         is_quoted = routine.definition is None and routine.language != "internal" and routine.is_called
-        if routine.written_in < FORMAT and is_quoted and INTERNAL not in _path(routine, ())[1:]:
+        if routine.written_in < _LAST_NEW_NAMES and is_quoted and INTERNAL not in _path(routine, ())[1:]:
             yield routine
 
 

@@ -5,12 +5,9 @@ Invariant: no statement changes the schema of a database that has such texts. It
 
 from __future__ import annotations
 
-from contextlib import suppress
 from dataclasses import replace
 from typing import Any
 
-from mynode.base.sql_errors import PrerequisiteStateError
-from mynode.mvcc.cluster_version import require_newest
 from mynode.relation.catalog import new_id, put_object
 from mynode.relation.definitions import Definition, Record, is_bound, with_definitions
 from mynode.relation.routines import Routine
@@ -93,9 +90,7 @@ def converting_first(parsed: ParsedStatement) -> plan.Compiled:
     """The plan of a statement that can change the schema, in a database that has older texts."""
 
     def run(context: ExecutionContext) -> Execution:
-        with suppress(PrerequisiteStateError):  # Then the statement is refused as well, unless it changes nothing.
-            require_newest(context.transaction)
-            convert(context)
+        convert(context)
         prepared = plan_nested(replace(parsed, is_converted=True), context)
         prepared.needs.check(context.unrecorded_catalog())
         return (yield from prepared.run(context))

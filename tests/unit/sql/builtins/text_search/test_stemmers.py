@@ -5,7 +5,7 @@ from importlib.metadata import version
 import msgpack
 import pytest
 
-from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
+from mynode.base.versions import FORMAT
 from mynode.mvcc import cluster_version
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
@@ -52,7 +52,7 @@ def test_records_with_the_older_stemmers_are_those_of_earlier_releases():
     assert decode_database(msgpack.packb({"format": 1}), 4, "shop").stemmers == 15
 
 
-@pytest.mark.parametrize(("origin", "lexeme"), [(PREVIOUS_FORMAT, "ad"), (FORMAT, "add")])
+@pytest.mark.parametrize(("origin", "lexeme"), [(4, "ad"), (5, "add"), (FORMAT, "add")])
 def test_every_way_to_a_stem_uses_the_set_of_the_database(origin, lexeme):
     database = SqlDatabase()
     transaction = Transaction(database.view)
