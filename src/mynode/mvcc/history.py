@@ -271,6 +271,13 @@ def historic_view(view: ReadView, version: Version) -> HistoricView:
     return HistoricView(version, view.tree, chains, replaced, lineage=view.lineage, feed=view.feed)
 
 
+def present_of(view: ReadView) -> ReadView:
+    """The view from which this one was made, if it is historic."""
+    if not isinstance(view, HistoricView):
+        return view
+    return ReadView(max(view.version, view.tree.newest_in(b"", None)), view.tree)
+
+
 def encode_number(number: int) -> bytes:
     """A version or a time, so that it sorts."""
     return number.to_bytes(NUMBER_BYTES, "big")

@@ -10,7 +10,7 @@ from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from itertools import compress, count, repeat
 from operator import attrgetter, is_
-from typing import Any, Final, Literal, TypeAlias
+from typing import Any, Final, Literal, Protocol, TypeAlias
 
 import msgpack
 
@@ -125,6 +125,16 @@ new_basis: Final = count(1).__next__
 _NONE: Final[Mapping[Any, Any]] = {}
 
 
+class LaterRights(Protocol):
+    """See `sql.catalog.hindsight.Hindsight`."""
+
+    def last[T: Table | View | Sequence | Schema | Database | Routine](self, on: T) -> T:
+        """The object as it is today, or as it was when it was dropped."""
+
+    def check(self, need: Any, reader: Role) -> None:
+        """Raises `InsufficientPrivilegeError` if the query may not use the object of this `Need` any more."""
+
+
 @dataclass(frozen=True, slots=True)
 class Catalog:
     """An immutable snapshot of all tables, views and sequences of a database, by key.
@@ -142,6 +152,7 @@ class Catalog:
         internal_tables: those that hold large objects, by name. They are not among `tables`.
         present: a catalog with today's privileges and policies, if these may differ; see `newer_rights`.
         is_past: whether the user has chosen its version. Then its own policies apply besides those of `present`.
+        hindsight: in a query of the past, what has become of its objects, and who may still use them.
         is_sandbox: it has only the copies with which an index computes its entries.
         generation: like `version`, but it stays when temporary objects change, or the objects in other databases.
         basis: like `generation`, but it also stays when only tables, views and sequences change. It may differ between
@@ -167,6 +178,7 @@ class Catalog:
     internal_tables: Mapping[str, Table] = field(default_factory=dict)
     present: Catalog | None = None
     is_past: bool = False
+    hindsight: LaterRights | None = field(default=None, compare=False, repr=False)
     is_sandbox: bool = False
     database_aliases: frozenset[str] = frozenset()
     generation: CatalogVersion = 0

@@ -19,8 +19,9 @@ from mynode.relation.catalog_memory import CatalogMemory, unlike
 _OWNED: Final = ("owner", "grants")
 _KINDS: Final[Mapping[str, tuple[Callable[[Any], object], tuple[str, ...]]]] = {
     "tables": (attrgetter("oid"), (*_OWNED, "has_row_security", "forces_row_security", "policies")),
-    "views": (lambda view: view.id or view.key, _OWNED),
-    **dict.fromkeys(("sequences", "schemas", "routines", "databases"), (attrgetter("id"), _OWNED)),
+    "views": (lambda view: view.id or view.key, (*_OWNED, "options")),
+    "routines": (attrgetter("id"), (*_OWNED, "is_definer")),
+    **dict.fromkeys(("sequences", "schemas", "databases"), (attrgetter("id"), _OWNED)),
 }
 """For each attribute of a catalog: what identifies its objects, and which of their attributes are rights."""
 

@@ -1,15 +1,18 @@
 """The template of CREATE DATABASE: who may copy it, as of when, and what the copy needs beyond its own records.
 
 A copy of the past has the privileges and policies of the past. So that nobody regains a lost right, only a superuser
-can make one, or a role that owns the database and all its relations and routines, both then and now.
+can make one, or a role that owns the database and all its relations and routines, both then and now. For what
+was dropped since, its last owner counts (`sql.catalog.hindsight`).
 """
 
 from __future__ import annotations
 
+from collections.abc import Iterator
 from dataclasses import replace
 from functools import partial
 
 from mynode.base.frozen import Frozen
+from mynode.base.ids import Version
 from mynode.base.sql_errors import (
     DependentObjectsError,
     InsufficientPrivilegeError,
@@ -23,14 +26,17 @@ from mynode.relation.catalog import Catalog, mark_access_changed, mark_changed, 
 from mynode.relation.counter_records import Numbering, SequenceState, counter_key
 from mynode.relation.database_copy import copy_database
 from mynode.relation.database_names import id_of_database, is_alias
-from mynode.relation.databases import create_database, find_database, give_public_to_owner, is_empty, outlasts
+from mynode.relation.databases import create_database, find_database, give_public_to_owner, is_empty
 from mynode.relation.defaults import Scope, change_default
 from mynode.relation.definitions import Record
+from mynode.relation.fates import Fates
 from mynode.relation.names import is_temporary
 from mynode.relation.roles import EVERYBODY, OWNERSHIP, Role
-from mynode.relation.schema import Database, Sequence
+from mynode.relation.routines import Routine
+from mynode.relation.schema import Database, Sequence, Table, View
 from mynode.session.api import Notice
 from mynode.session.as_of import view_as_of
+from mynode.sql.catalog.hindsight import Hindsight
 from mynode.sql.catalog.privileges import Object, check_may_set, current_role, has_privilege
 from mynode.sql.commands.dependents import dependents_outside
 from mynode.sql.commands.kinds import all_kinds
@@ -66,9 +72,7 @@ class Template(Frozen):
         if role.is_superuser:
             return template
         if template.catalog is not None and template.is_past:
-            _check_owns_all(role, today, template.catalog)
-            if outlasts(context.transaction.view, number, view.version):
-                _check_owns_all(role, today, Catalog.load(context.transaction.view, number))
+            _check_owns_past(role, today, template.catalog, view.version, context.transaction.view)
         elif not (template.database.is_template or has_privilege(today, role, template.database, OWNERSHIP)):
             raise InsufficientPrivilegeError(f'permission denied to copy database "{name}"')
         return template
@@ -158,14 +162,26 @@ def _check_needs_nothing_temporary(catalog: Catalog) -> None:
         )
 
 
-def _check_owns_all(role: Role, today: Catalog, catalog: Catalog) -> None:
-    """A sequence that belongs to a table has the owner of that."""
-    owned: list[Object] = [catalog.here, *catalog.tables.values(), *catalog.internal_tables.values()]
-    owned += [*catalog.views.values(), *catalog.routines.values()]
-    owned += [each for each in catalog.sequences.values() if each.belongs_to is None]
-    for each in owned:
+def _check_owns_past(role: Role, today: Catalog, then: Catalog, version: Version, newest: ReadView) -> None:
+    fates = Fates(newest, then.database, version, today)
+    for each in (then.here, fates.last.here, *_owned(then), *_owned(fates.last)):
         if not has_privilege(today, role, each, OWNERSHIP):
-            raise InsufficientPrivilegeError(
-                f'permission denied to copy the past of database "{catalog.database_name}"',
-                detail=f'This needs a superuser, or the owner of everything in it, such as "{each.name}".',
-            )
+            raise _not_owner(then, each)
+    hindsight = Hindsight(replace(then, roles=today.roles), version, today, fates)
+    for each in _owned(then):
+        if hindsight.obstacle(each, role) is not None:
+            raise _not_owner(then, each)
+
+
+def _owned(catalog: Catalog) -> Iterator[Table | View | Sequence | Routine]:
+    """A sequence that belongs to a table has the owner of that."""
+    for objects in (catalog.tables, catalog.internal_tables, catalog.views, catalog.routines):
+        yield from objects.values()
+    yield from (each for each in catalog.sequences.values() if each.belongs_to is None)
+
+
+def _not_owner(catalog: Catalog, of: Object) -> InsufficientPrivilegeError:
+    return InsufficientPrivilegeError(
+        f'permission denied to copy the past of database "{catalog.database_name}"',
+        detail=f'This needs a superuser, or the owner of everything in it, such as "{of.name}".',
+    )

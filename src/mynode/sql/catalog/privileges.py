@@ -7,14 +7,14 @@ A query in a view needs the privileges of the view's owner, not of its user.
 
 In a query of the past, and in a transaction whose snapshot has outdated rights, `Catalog.present` has those of today.
 Every question here is then answered for both, so a role that has lost a right cannot use it on old rows, at any depth
-of views and functions.
+of views and functions. `hindsight` has the further rules for the past.
 """
 
 from __future__ import annotations
 
 from collections import abc
 from dataclasses import dataclass, field, replace
-from typing import Final, NamedTuple, TypeAlias
+from typing import Final, NamedTuple
 
 from mynode.base.sql_errors import (
     InsufficientPrivilegeError,
@@ -25,6 +25,8 @@ from mynode.base.sql_errors import (
 )
 from mynode.relation.acl import ANY_COLUMN, Acl, HasRights, Owned, allows
 from mynode.relation.catalog import Catalog
+from mynode.relation.fates import Object as Object
+from mynode.relation.fates import counterpart
 from mynode.relation.names import INTERNAL, is_own_temporary
 from mynode.relation.roles import (
     ALSO_SUPERUSER,
@@ -61,7 +63,6 @@ from mynode.relation.routines import Routine
 from mynode.relation.schema import Database, Schema, Sequence, Table, UserType, View, new_table
 from mynode.sql.syntax import ast
 
-Object: TypeAlias = Table | View | Sequence | Schema | Database | Routine
 _CURRENT: Final = frozenset({"current_user", "current_role"})
 _FOR_ALL_DATA: Final[abc.Mapping[tuple[type, str], tuple[int, ...]]] = {
     (Schema, USAGE): (READ_ALL_DATA, WRITE_ALL_DATA),
@@ -144,31 +145,22 @@ class Needs:
                 and any(has_privilege(catalog, reader, need.object, each, column=need.column) for each in letters)
             ):
                 raise denied(need.object, need.privilege)
+            if catalog.hindsight is not None:
+                catalog.hindsight.check(need, reader)
         self.met_by.add(identity())
 
 
-def _today(on: Object | UserType, present: Catalog) -> abc.Iterator[Object | UserType]:
-    """The objects on which a role must have a privilege today, to use it on this object of the past."""
-    now: Object | None
-    match on:
-        case UserType():
-            return
-        case Database():
-            now = next((each for each in present.databases.values() if each.id == on.id), None)
-        case Schema():
-            now = next((each for each in present.schemas.values() if each.id == on.id), None)
-        case Routine():
-            now = present.routines.get(on.id)
-        case View():
-            now = next((each for each in present.views.values() if 0 != each.id == on.id), present.views.get(on.key))
-        case Table():
-            now = table_today(on, present)
-        case Sequence():
-            now = next((access_of(each, present) for each in present.sequences.values() if each.id == on.id), None)
-    if now is not None:
-        yield now
-    if now is None or not _is_same(on, now):
-        yield replace(on, grants=())  # Only its owner can use what is gone.
+def _today(on: Object | UserType, catalog: Catalog, present: Catalog) -> abc.Iterator[Object | UserType]:
+    """The objects on which a role must have a privilege today, to use it on this object of the older catalog."""
+    if isinstance(on, UserType):
+        return
+    if (now := counterpart(on, present)) is not None:
+        yield access_of(now, present) if isinstance(now, Sequence) else now
+        if isinstance(on, Routine) and isinstance(now, Routine) and _has_lent_more(on, now):
+            yield replace(on, grants=())
+        return
+    last = on if catalog.hindsight is None else catalog.hindsight.last(on)
+    yield last if isinstance(last, Schema) else replace(last, grants=())  # Only its owner can use what is gone.
 
 
 def table_today(table: Table, present: Catalog) -> Table | None:
@@ -176,13 +168,10 @@ def table_today(table: Table, present: Catalog) -> Table | None:
     return next((each for each in present.tables.values() if each.oid == table.oid), present.tables.get(table.key))
 
 
-def _is_same(old: Object, now: Object) -> bool:
-    """Whether a privilege on today's object covers the old one. A view or a definer can have lent more in the past."""
-    if isinstance(old, View) and isinstance(now, View):
-        return (old.owner, old.query, old.options) == (now.owner, now.query, now.options)
-    if isinstance(old, Routine) and isinstance(now, Routine) and old.is_definer:
-        return now.is_definer and (old.owner, old.code, old.settings) == (now.owner, now.code, now.settings)
-    return not (isinstance(old, Table) and isinstance(now, Table)) or old.oid == now.oid
+def _has_lent_more(old: Routine, now: Routine) -> bool:
+    """Whether the routine was SECURITY DEFINER, and has changed since."""
+    is_same = now.is_definer and (old.owner, old.code, old.settings) == (now.owner, now.code, now.settings)
+    return old.is_definer and not is_same
 
 
 def objects_in(catalog: Catalog) -> abc.Iterator[Object]:
@@ -368,7 +357,7 @@ def has_privilege(
     """Whether the role has a privilege on an object or on one `Need.column` and, with `may_pass_on`, may grant it."""
     if (present := catalog.present) is not None:
         now = role_today(role, present)
-        for each in _today(on, present):
+        for each in _today(on, catalog, present):
             if not has_privilege(present, now, each, privilege, may_pass_on=may_pass_on, column=column):
                 return False
     if isinstance(on, Schema) and privilege != OWNERSHIP and not may_pass_on and is_own_temporary(on.name):

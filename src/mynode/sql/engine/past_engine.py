@@ -2,13 +2,13 @@
 
 from __future__ import annotations
 
-from dataclasses import replace
-
 from msgspec import structs
 
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
+from mynode.relation.fates import Fates
+from mynode.sql.catalog.hindsight import Hindsight
 from mynode.sql.engine.engine import SqlEngine
 from mynode.sql.runtime.context import ExecutionContext
 
@@ -19,9 +19,12 @@ class PastEngine(SqlEngine):
     def __init__(self, engine: SqlEngine, past: Transaction, newest: Transaction) -> None:
         super().__init__()
         self.numbers, self.tallies = engine.numbers, engine.tallies
+        today = engine.catalog(newest)
+        fates = Fates(newest.view, past.database, past.version, today)
+        self._past = Hindsight(engine.catalog(past), past.version, today, fates).catalog
+        if not fates.is_dropped:  # Another database may have taken its name.
+            newest.database = past.database
         self._today = engine, newest
-        present = engine.catalog(newest)
-        self._past = replace(engine.catalog(past), has_row_security=True, present=present, is_past=True, derived={})
 
     def catalog(self, source: ReadView | Transaction) -> Catalog:
         """The catalog of the past, with `Catalog.present`."""

@@ -6,23 +6,22 @@ Invariant: a role sees a table's counts only if it could count them itself, with
 from __future__ import annotations
 
 from collections.abc import Iterator
-from dataclasses import replace
 from datetime import UTC, datetime, timedelta
 from functools import partial
 from typing import Final
 
 from mynode.base.ids import Version
 from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
-from mynode.mvcc.history import historic_view
+from mynode.mvcc.history import historic_view, present_of
 from mynode.mvcc.replacements import Replacements
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.databases import outlasts
+from mynode.relation.fates import Fates
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import is_temporary
-from mynode.relation.roles import USAGE
 from mynode.relation.schema import Table
-from mynode.sql.catalog.privileges import current_role, has_privilege, reads_all
+from mynode.sql.catalog.hindsight import Hindsight
 from mynode.sql.runtime.context import ExecutionContext
 from mynode.values.types import Row
 
@@ -51,27 +50,29 @@ class _ReadableTables:
     def __init__(self, view: ReadView, catalog: Catalog) -> None:
         self._view, self._today = view, catalog.present or catalog
         self._then: Catalog | None = None
+        self._fates: Fates | None = None
+        self._hindsight: Hindsight | None = None
+        self._verdicts: dict[bytes, bool] = {}
         self.by_prefix: dict[bytes, Table] = {}
 
     def has(self, version: Version, prefix: bytes) -> bool:
         if self._then is None or self._then.version > version:
-            self._then = Catalog.load(historic_view(self._view, version), self._today.database, like=self._then)
-            is_same = outlasts(self._view, self._today.database, version)
-            both = replace(self._then, present=self._today, is_past=True, derived={})
-            self.by_prefix = {row_prefix(table.id): table for table in _readable(both)} if is_same else {}
-        return prefix in self.by_prefix
+            self._go_back(version)
+        if prefix not in self._verdicts:
+            self._verdicts[prefix] = prefix in self.by_prefix and self._shows(self.by_prefix[prefix])
+        return self._verdicts[prefix]
 
+    def _go_back(self, version: Version) -> None:
+        view, today = self._view, self._today
+        self._then = then = Catalog.load(historic_view(view, version), today.database, like=self._then)
+        self._verdicts, self.by_prefix = {}, {}
+        if outlasts(view, today.database, version):
+            self._fates = self._fates or Fates(present_of(view), today.database, version, today)
+            self._hindsight = Hindsight(then, version, today, self._fates)
+            self.by_prefix = {row_prefix(it.id): it for it in then.tables.values() if not is_temporary(it.schema)}
 
-def _readable(catalog: Catalog) -> Iterator[Table]:
-    try:
-        role = current_role(catalog)
-    except UndefinedObjectError, InsufficientPrivilegeError:  # The role did not exist yet.
-        return
-
-    def is_readable(table: Table) -> bool:
-        """The rows of a partition can also be read through its table, on which privileges are usually granted."""
-        if has_privilege(catalog, role, catalog.schemas[table.schema], USAGE) and reads_all(catalog, role, table):
-            return True
-        return table.partition is not None and is_readable(catalog.tables[table.partition.parent])
-
-    yield from (table for table in catalog.tables.values() if not is_temporary(table.schema) and is_readable(table))
+    def _shows(self, table: Table) -> bool:
+        try:
+            return self._hindsight is not None and self._hindsight.shows(table)
+        except UndefinedObjectError, InsufficientPrivilegeError:  # The role did not exist yet.
+            return False

@@ -19,6 +19,7 @@ from mynode.base.sql_errors import (
 from mynode.mvcc.locks import Locks, Modes
 from mynode.relation.acl import has_columns
 from mynode.relation.catalog import Catalog
+from mynode.relation.fates import counterpart
 from mynode.relation.keys import row_prefix
 from mynode.relation.names import (
     INTERNAL,
@@ -110,6 +111,8 @@ class TableNames:
         """The names for the tree of a view's query, which needs the privileges of the view's owner."""
         inner = TableNames(self.catalog, only_defines=self.only_defines)
         inner.used, inner.used_views, inner.locked = self.used, self.used_views, self.locked
+        if self.catalog.present is not None and self.catalog.hindsight is None:  # It has today's owner and options.
+            view = counterpart(view, self.catalog.present) or view
         inner.needs, inner.reader = self.needs, None if view.is_invoker else view.owner
         inner.in_policies, inner.skipping = self.in_policies, self.skipping
         inner.may_name_ctid = mentions_in(query).row_versions

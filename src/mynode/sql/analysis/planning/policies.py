@@ -33,6 +33,7 @@ from mynode.sql.analysis.planning.stored_selects import binding, select_of
 from mynode.sql.builtins.function import Function
 from mynode.sql.catalog.names import use_types
 from mynode.sql.catalog.privileges import current_role, denied, is_restricted, reached_here, role_today, table_today
+from mynode.sql.catalog.statement_facts import current_facts
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, Expression, Or, PlanColumn, conjunction, rewrite
 from mynode.sql.plan.rewriting import change_expressions, rewrite_query
 from mynode.sql.runtime.context import ExecutionContext
@@ -117,18 +118,17 @@ class _Policies:
         if has_query and table.key in self._tables.in_policies:
             raise InvalidObjectDefinitionError(f'infinite recursion detected in policy for relation "{table.name}"')
         reads_more = any(isinstance(node, ast.NamedTable) for node in ast.walk(select.where))
+        calls_routine = any(isinstance(node, ast.FunctionCall) and node.schema for node in ast.walk(select))
         is_today &= catalog.is_past
-        if is_today and (
-            reads_more or any(isinstance(node, ast.FunctionCall) and node.schema for node in ast.walk(select))
-        ):
-            raise InsufficientPrivilegeError(
-                f'table "{table.name}" cannot be read at a past version under its row-level security policies',
-                detail="A policy reads tables or calls functions, which could have allowed more in the past.",
-            )
+        if is_today and (reads_more or calls_routine):
+            raise _not_in_past(table)
         inner = self._tables.in_view(condition, select.where)
         inner.reader, inner.in_policies = self._tables.reader, (*self._tables.in_policies, table.key)
+        calls = len((facts := current_facts()).calls)
         with binding(condition, named, table, self._row, inner, self._ids) as binder:
             bound = binder.row_filter(select.where, "POLICY")
+        if is_today and len(facts.calls) > calls:  # by an operator or a cast
+            raise _not_in_past(table)
         pending = with_needed(
             [each for each in self._virtual if each not in self.pending], [bound], binder.take_pending()
         )
@@ -144,6 +144,13 @@ class _Policies:
             for name, condition in self.conditions(command, of_new=of_new)
             for named in ["" if name is None else f' "{name}"']
         ]
+
+
+def _not_in_past(table: Table) -> InsufficientPrivilegeError:
+    return InsufficientPrivilegeError(
+        f'table "{table.name}" cannot be read at a past version under its row-level security policies',
+        detail="A policy reads tables or calls functions, which could have allowed more in the past.",
+    )
 
 
 def _required(condition: Expression, message: str) -> Expression:

@@ -12,7 +12,7 @@ from mynode.relation.roles import EXECUTE, FIRST_IDENTITY, identity
 from mynode.relation.routines import Routine
 from mynode.sql.analysis.routines.data_types import TRIGGER, DataType
 from mynode.sql.analysis.routines.set_clauses import are_fixed_path
-from mynode.sql.catalog.privileges import current_role, denied, has_privilege
+from mynode.sql.catalog.privileges import Need, current_role, denied, has_privilege
 from mynode.sql.runtime.activation import Activation
 from mynode.sql.runtime.context import ExecutionContext
 from mynode.values.casts import CastLevel, find_cast
@@ -121,6 +121,8 @@ def check_allowed(routine: Routine, context: ExecutionContext, activation: Activ
     context.transaction.get(routine_record_key(routine.id, context.transaction.database))
     if identity() is not FIRST_IDENTITY and routine.result != TRIGGER:
         catalog = context.unrecorded_catalog()
-        if not has_privilege(catalog, current_role(catalog), routine, EXECUTE):
+        if not has_privilege(catalog, role := current_role(catalog), routine, EXECUTE):
             raise denied(routine, EXECUTE)
+        if catalog.hindsight is not None:
+            catalog.hindsight.check(Need(routine, EXECUTE), role)
     activation.allowed.add((routine.id, identity().role))

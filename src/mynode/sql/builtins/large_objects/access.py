@@ -6,9 +6,8 @@ from collections.abc import Set
 from dataclasses import replace
 
 from mynode.base.sql_errors import InsufficientPrivilegeError
-from mynode.mvcc.history import HistoricView
+from mynode.mvcc.history import HistoricView, present_of
 from mynode.mvcc.transaction import Transaction
-from mynode.mvcc.view import ReadView
 from mynode.relation.acl import roles_in, without_roles
 from mynode.relation.catalog import Catalog
 from mynode.relation.roles import FIRST_IDENTITY, OF_LARGE_OBJECTS, OWNERSHIP, identity
@@ -53,11 +52,10 @@ def permitted(
     if identity() is not FIRST_IDENTITY and privileges is not None:
         _check(catalog, found, privileges)
         if isinstance(past := through.view, HistoricView) and not through.record_reads and not through.writes:
-            present = ReadView(past.version, past.tree)
-            now = store.find(Transaction(present, record_reads=False), oid) or replace(found, grants=())
+            present = present_of(past)
             if HistoricView not in context.kept:
-                context.kept[HistoricView] = Catalog.load(present, catalog.database)
-            _check(context.kept[HistoricView], now, privileges)
+                context.kept[HistoricView] = catalog.present or Catalog.load(present, catalog.database)
+            _check(context.kept[HistoricView], store.last(present, found, past.version), privileges)
     return store, found
 
 

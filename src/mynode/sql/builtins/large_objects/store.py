@@ -16,11 +16,15 @@ from dataclasses import replace
 from typing import Any, Final
 
 from mynode.base.frozen import Frozen
+from mynode.base.ids import Version
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import UndefinedObjectError
+from mynode.mvcc.history import historic_view
 from mynode.mvcc.locks import FOR_NO_KEY_UPDATE, FOR_SHARE
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog, new_id, put_table
+from mynode.relation.fates import last_version
 from mynode.relation.keys import ABOVE, table_record_key
 from mynode.relation.names import INTERNAL
 from mynode.relation.roles import OWNER, Grant
@@ -102,6 +106,24 @@ class Store:
     def find(self, transaction: Transaction, oid: int) -> LargeObject | None:
         """The object with this oid, if there is one."""
         return next(self.objects(transaction, oid), None)
+
+    def last(self, newest: ReadView, old: LargeObject, since: Version) -> LargeObject:
+        """What has become of an object of that version. If it was removed, only its last owner has privileges.
+
+        Another object may have taken its oid, so this follows the whole history of its row.
+        """
+
+        def at(version: Version) -> LargeObject | None:
+            return self.find(Transaction(historic_view(newest, version), record_reads=False), old.oid)
+
+        key, version = self._objects.encode_key((old.oid,)), newest.version
+        last = self.find(Transaction(newest, record_reads=False), old.oid) or old
+        while version > since:
+            if at(version) is None:
+                version = last_version(since, version, lambda each: at(each) is not None)
+                last = replace(at(version) or old, grants=())
+            version = historic_view(newest, version).newest_in(key, key + b"\0") - 1
+        return last
 
     def put(self, transaction: Transaction, changed: LargeObject) -> None:
         """Store a new object, or a new owner and privileges."""
