@@ -32,7 +32,7 @@ async def user_of_call[Request: ProtoMessage](stream: Stream[Request, ProtoMessa
     name, password = read_credentials(header)
     await in_trio(logins.catch_up)
     try:
-        user = await in_trio(logins.log_in, caller_of(stream), name, password)
+        user = await in_trio(partial(logins.log_in, is_for_sql=True), caller_of(stream), name, password)
     except MyNodeError:
         connection.hang_up()
         raise

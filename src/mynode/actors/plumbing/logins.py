@@ -14,7 +14,8 @@ In a cluster that `mynode init` has made, every machine has the CA's key, so no 
 commands on these machines log in as `MACHINE_USER`, which means the superuser. Its password comes from the token.
 
 A node that was down may know an old password of the superuser, or none.
-So until it has caught up once, it admits clients only to monitoring.
+So until it has caught up once, it admits clients only to monitoring. Any node may be behind, so a password or a
+certificate gives access to data only if a fresh view confirms it. Monitoring and operators must do without a quorum.
 
 A wrong password is answered after a second. An unknown user gets the same answer as a wrong password.
 """
@@ -52,8 +53,10 @@ FAILURE_S: Final = 1.0
 """How long a client waits for the answer to a wrong password."""
 FRESH_ROLES_S: Final = 2.0
 """How long a login waits for a quorum before it uses the roles that this node knows."""
+CONFIRMED_ROLES_S: Final = 10.0
+"""How long a login for SQL waits for a quorum before it fails."""
 FRESH_DEFAULTS_S: Final = 0.5
-"""Likewise for the stored defaults of settings. It is shorter, because even a login on trust waits for them."""
+"""Like `FRESH_ROLES_S`, for the defaults of settings. It is shorter, because even a login on trust waits for them."""
 CATCHING_UP_S: Final = 4.0
 """How long a login waits for a node that has just started; shorter than MyNode's clients wait."""
 _LOGGED_CHARS: Final = 63
@@ -139,13 +142,20 @@ class Logins:
             return roles
         return self._sessions.known_roles()
 
-    async def admit(self, caller: Caller, name: str | None, *, needs_proof: bool = False) -> str | Verifier:
+    async def _confirmed_roles(self) -> Roles:
+        with trio.move_on_after(CONFIRMED_ROLES_S):
+            return await self._sessions.fresh_roles()
+        raise NoQuorumError("no quorum: this node cannot check the login", hint="Use another node.")
+
+    async def admit(
+        self, caller: Caller, name: str | None, *, needs_proof: bool = False, is_for_sql: bool = False
+    ) -> str | Verifier:
         """The user's name if the client needs no password; otherwise the verifier for the password.
 
         `name` is None if the client names no user; the default is the user in its certificate, or else the superuser.
         With `needs_proof`, being on the node's machine is not enough.
 
-        Raises `NotProvenError` if the client must say who it is.
+        Raises `NotProvenError` if the client must say who it is, and if it `is_for_sql` also `NoQuorumError`.
         """
         if (of_machine := self._of_machine(name)) is not None:
             return of_machine
@@ -157,18 +167,20 @@ class Logins:
         wanted = name or caller.certified
         if wanted is None:
             raise NotProvenError("a user and a password are needed", hint=_how_to_begin(roles))
-        role = _find(await self._newest_roles(), wanted)
+        role = _find(await (self._confirmed_roles() if is_for_sql else self._newest_roles()), wanted)
         if role is not None and role.can_login and caller.certified == role.name:
             return role.name
         if role is None or not role.can_login or role.password is None or _has_expired(role):
             return self._nobodys(wanted)
         return Verifier.parse(role.password) or self._nobodys(wanted)
 
-    async def log_in(self, caller: Caller, name: str | None, password: str, *, needs_proof: bool = False) -> str:
+    async def log_in(
+        self, caller: Caller, name: str | None, password: str, *, needs_proof: bool = False, is_for_sql: bool = False
+    ) -> str:
         """Check the password, if one is needed, and return the user. Raises `InvalidPasswordError` or
         `NotProvenError`.
         """
-        admitted = await self.admit(caller, name, needs_proof=needs_proof)
+        admitted = await self.admit(caller, name, needs_proof=needs_proof, is_for_sql=is_for_sql)
         if isinstance(admitted, str):
             return admitted
         user = name or caller.certified or SUPERUSER
@@ -242,7 +254,7 @@ class Login:
     async def needs_password(self) -> bool:
         """The first step. If it returns True, `first` and `last` follow. Raises `NoQuorumError`."""
         await self._logins.catch_up()
-        admitted = await self._logins.admit(self._caller, self._user)
+        admitted = await self._logins.admit(self._caller, self._user, is_for_sql=True)
         if isinstance(admitted, str):
             self.role = admitted
         else:
