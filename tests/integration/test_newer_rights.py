@@ -3,6 +3,8 @@
 import pytest
 import trio
 
+from mynode.actors.plumbing.logins import Caller, Login, Logins
+from mynode.base.errors import NoQuorumError
 from tests.support.waiting import users
 
 SCHEMA = (
@@ -21,6 +23,7 @@ ROWS = "SELECT id FROM s.t"
 PROTECT = "ALTER TABLE s.t ENABLE ROW LEVEL SECURITY"
 OWN = "CREATE POLICY p ON s.t USING (who = current_user)"
 LISTED = "CREATE POLICY p ON s.t USING (id IN (TABLE allowed))"
+OUTER = "CREATE VIEW outer_v AS TABLE v", "GRANT SELECT ON outer_v TO ann"
 CHANGES = [
     # The set-up, the change, a statement, and its answer after the change
     ([], ["REVOKE SELECT ON s.t FROM staff"], ROWS, "42501"),
@@ -38,6 +41,16 @@ CHANGES = [
     ([PROTECT, LISTED], ["REVOKE SELECT ON v FROM staff"], ROWS, [2]),
     ([PROTECT, OWN], ["CREATE TABLE new (id int)", "ALTER POLICY p ON s.t USING (id IN (TABLE new))"], ROWS, "40001"),
     ([PROTECT, OWN], ["ALTER TABLE s.t ADD new bool", "ALTER POLICY p ON s.t USING (new)"], ROWS, "40001"),
+    ([], ["ALTER VIEW v SET (security_invoker)", "REVOKE ALL ON s.t FROM staff"], "TABLE v", "42501"),
+    (["CREATE ROLE bob"], ["ALTER VIEW v OWNER TO bob"], "TABLE v", "42501"),
+    (["CREATE ROLE bob IN ROLE staff"], ["ALTER VIEW v OWNER TO bob"], "TABLE v", [1, 2]),
+    (["CREATE ROLE bob", *OUTER], ["ALTER VIEW v OWNER TO bob"], "TABLE outer_v", "42501"),
+    (
+        [PROTECT, "ALTER FUNCTION ids SECURITY DEFINER"],
+        ["ALTER FUNCTION ids SECURITY INVOKER"],
+        "SELECT ids()",
+        "42501",
+    ),
     ([PROTECT, "ALTER ROLE ann BYPASSRLS"], ["ALTER ROLE ann NOBYPASSRLS"], ROWS, []),
 ]
 
@@ -80,3 +93,35 @@ async def test_a_silent_node_delays_only_the_first_change(nursery, autojump_cloc
         began = trio.current_time()
         assert await admin("REVOKE SELECT ON s.t FROM staff") == []
         assert trio.current_time() - began < 0.5  # Virtual time
+
+
+@pytest.mark.parametrize("is_known_to_lag", [False, True])
+async def test_a_node_that_is_cut_off_uses_no_revoked_right(nursery, autojump_clock, is_known_to_lag):
+    async with users(nursery, *SCHEMA, level="repeatable read") as (cluster, (admin, other, ann)):
+        if is_known_to_lag:  # Then the next change does not ask it.
+            cluster.network.partition([admin.node, other.node], [ann.node])
+            await admin("REVOKE SELECT ON v FROM staff")
+            cluster.network.heal()
+        assert await ann("SET ROLE ann", "BEGIN", ROWS, ROWS) == [1, 2]
+        cluster.network.partition([admin.node, other.node], [ann.node])
+        assert await admin("REVOKE SELECT ON s.t FROM staff") == []
+        waiting = await ann.waits(ROWS)
+        cluster.network.heal()
+        assert await waiting.result(within_s=10) == "42501"
+
+
+async def test_a_quick_transaction_asks_for_one_view(nursery, autojump_clock):
+    async with users(nursery, *SCHEMA, level="serializable") as (cluster, (admin, other, ann)):
+        await ann("SET ROLE ann", "BEGIN", ROWS)
+        cluster.network.partition([admin.node, other.node], [ann.node])
+        assert await ann(ROWS, ROWS, within_s=0.1) == [1, 2]
+
+
+async def test_a_node_that_is_cut_off_takes_no_old_password(nursery, autojump_clock):
+    async with users(nursery, "CREATE USER ann PASSWORD 'old'") as (cluster, (admin, other, behind)):
+        logins, caller = Logins(cluster.nodes[behind.node].front), Caller("10.0.0.1", is_here=False)
+        assert await Login(logins, caller, "ann").needs_password()
+        cluster.network.partition([admin.node, other.node], [behind.node])
+        await admin("ALTER ROLE ann PASSWORD 'new'")
+        with pytest.raises(NoQuorumError):
+            await Login(logins, caller, "ann").needs_password()

@@ -125,6 +125,47 @@ async def test_a_released_lock_is_free_for_the_next_statement(autojump_clock):
             assert await holder("SELECT pg_advisory_unlock(1)") == ["t"]
 
 
+@pytest.mark.parametrize("nodes", [1, 3])
+async def test_a_released_row_is_not_skipped(autojump_clock, nodes):
+    claim = (
+        "UPDATE t SET n = n + 1 WHERE id = (SELECT id FROM t ORDER BY id LIMIT 1 FOR UPDATE SKIP LOCKED) RETURNING id"
+    )
+    async with site(nodes) as it:
+        for holder, other in [(it.a, it.b), (it.b, it.c), (it.a, it.c)]:
+            assert await holder("BEGIN", "SELECT id FROM t WHERE id = 1 FOR UPDATE") == ["1"]
+            assert await other(claim) == ["2"]
+            await trio.sleep(0.1)
+            wire = it.task(it.process_of(holder)).wire
+            wire._is_running.value = False  # The core does not notice by itself that a message has come.
+            await holder("ROLLBACK")
+            assert await other(claim) == ["1"]
+            wire._is_running.value = True
+
+
+@pytest.mark.parametrize("nodes", [1, 3])
+@pytest.mark.parametrize("level", ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"])
+async def test_each_process_notices_what_another_has_just_revoked(autojump_clock, nodes, level):
+    async with site(nodes) as it:
+        await it.c("CREATE ROLE ann")
+        for admin, ann in [(it.c, it.a), (it.b, it.a), (it.a, it.c)]:
+            await admin("GRANT SELECT ON t TO ann")
+            assert await ann(f"BEGIN ISOLATION LEVEL {level}", "SET ROLE ann", *["TABLE t LIMIT 0"] * 2) == []
+            await admin("REVOKE SELECT ON t FROM ann")
+            assert await ann("TABLE t LIMIT 0") == "42501"
+            await ann("ROLLBACK")
+
+
+async def test_a_transaction_finds_the_newest_past_and_position(autojump_clock):
+    async with site() as it:
+        await it.c("SELECT pg_create_logical_replication_slot('first', 'pgoutput')")
+        await it.a("BEGIN ISOLATION LEVEL REPEATABLE READ", "TABLE t")
+        await it.c("UPDATE t SET n = 7")
+        version = it.node.newest_view.value.version
+        assert await it.a(f"SELECT n FROM t FOR SYSTEM_TIME AS OF {version}") == ["7", "7"]
+        await it.c("SELECT pg_drop_replication_slot('first')")
+        assert await it.a("SELECT slot_name FROM pg_replication_slots WHERE slot_name = 'first'") == []
+
+
 async def test_lock_table_stops_the_queries_of_workers(autojump_clock):
     async with site() as it:
         await it.a("BEGIN")

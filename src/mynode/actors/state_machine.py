@@ -180,8 +180,9 @@ class StateMachineActor:
             outcomes = yield from self._apply_slice(part)
             if notified := self._machine.notifications:
                 self._notifications.log = self._notifications.log.extended(notified)
-            self._workers.note_applied(part, has_notifications=bool(notified))
-            self._show(self._machine.view())
+            self._workers.note_applied(part, view := self._machine.view(), has_notifications=bool(notified))
+            self._show(view)
+            del view  # This generator may wait, and must keep no pages meanwhile.
             if self._space is not None:
                 self._space.applied()
             self._tracer.reached(Point.APPLIED, part)

@@ -148,9 +148,13 @@ class SqlHalf:
             core.sweeper,
             core.reaper,
             core.workers,
+            self._has_newest_rights,
             self.identity.system_id,
         )
         return SessionRegistry(surroundings.measures, node_id, allowance, host, Seal(surroundings.secret))
+
+    def _has_newest_rights(self) -> bool:
+        return self.access.has_newest_rights()
 
     def _make_clients(self) -> None:
         """The objects through which tasks send requests to the actors, and wait for the answers."""

@@ -16,6 +16,7 @@ from mynode.base.errors import MyNodeError, QueryCanceledError, ShuttingDownErro
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_IDENTIFIER_BYTES, MIB
+from mynode.base.pausing import in_place
 from mynode.base.progress import Progress
 from mynode.base.sql_errors import FeatureNotSupportedError
 from mynode.base.tape import Tape
@@ -37,6 +38,7 @@ from mynode.sql.runtime.counts import Counts, ReadCounts, Reset
 from mynode.sql.runtime.lock_questions import FindBlockers, ListLocks, ListWaits, LockList
 from mynode.sql.runtime.session import BackendRow, NodeFigures
 from mynode.transactions.advisory import AdvisoryLocks
+from mynode.transactions.effects import OpenFreshView, open_view
 from mynode.transactions.held_locks import HeldLocks
 
 PIDS_PER_NODE: Final = 2**15
@@ -159,8 +161,12 @@ class Backends:
 
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of this node, or of one. The texts are cut so that all fit into one frame."""
-        found = [backend for backend in self.by_pid.values() if pid in (None, backend.pid)]
-        return [backend.row(now, min(_QUERY_CHARS, MIB // 4 // len(found))) for backend in found]
+        found = [(each.row(now), each.client.command) for each in self.by_pid.values() if pid in (None, each.pid)]
+        chars = min(_QUERY_CHARS, MIB // 4 // max(1, len(found)))
+        # Masking a text can pause, and a session can end meanwhile. So it begins only when all have been read.
+        return [
+            replace(row, query=command or self.statistics.counts_of(row.query).text[:chars]) for row, command in found
+        ]
 
     def signal(self, pid: int, terminates: bool, secret: int | None = None) -> bool:
         """Cancel the statement of a session of this node, or terminate it. Returns whether there is such a session.
@@ -317,6 +323,16 @@ class Backend:
         """See `Host`."""
         return self._backends.host.newest_view()
 
+    def fresh_view(self) -> ReadView | None:
+        """`newest_view`, with all that was acknowledged before the statement. A transaction's snapshot may be older."""
+        if (view := self.newest_view()) is None or self._data.block is None:
+            return view
+        return in_place(open_view(OpenFreshView(since_arrival=True)))
+
+    def has_newest_rights(self) -> bool:
+        """See `Host`."""
+        return self._backends.host.has_newest_rights()
+
     def spread(self, version: Version) -> None:
         """See `Host`. The version is committed, so whatever ends the wait is no error."""
         with suppress(MyNodeError):
@@ -405,8 +421,8 @@ class Backend:
             progress = replace(progress, table=last.table, index=last.index)
         self.progress = progress
 
-    def row(self, now: datetime, query_chars: int) -> BackendRow:
-        """The session's row."""
+    def row(self, now: datetime) -> BackendRow:
+        """The session's row, in which the text still has its constants. This never pauses."""
         data = self._data
         started = now - timedelta(seconds=self.elapsed_s()) if self.sql else None
         state, changed, wait = _STATES[data.transaction_status], started, ("Client", "ClientRead")
@@ -433,7 +449,7 @@ class Backend:
             wait_event_type=wait[0],
             wait_event=wait[1],
             state="active" if copy or command else state,
-            query=command or self._backends.statistics.counts_of(self.query).text[:query_chars],
+            query=self.query,
             held_bytes=0 if self.listener is None else self.listener.held_bytes,
             session="" if progress is None else short_id(self.session),
             progress=progress,

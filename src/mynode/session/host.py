@@ -50,6 +50,10 @@ class Host:
         """The newest view of this node."""
         return None
 
+    def has_newest_rights(self) -> bool:
+        """Whether `newest_view` has every change of rights that has been acknowledged by now."""
+        return True
+
     def notifications(self) -> NotificationLog:
         """Those up to `newest_view`."""
         return NotificationLog()
@@ -92,7 +96,7 @@ class Host:
         """Wait for the work of VACUUM FULL."""
 
     def spread(self, version: Version) -> None:
-        """Wait until the other nodes have applied this version, except those that are silent or far behind."""
+        """Wait until `has_newest_rights` holds nowhere without this version."""
 
     def left_temporary(self) -> None:
         """A session no longer uses its temporary tables."""

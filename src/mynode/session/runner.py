@@ -254,7 +254,9 @@ class Runner:
         snapshot = None
         if block.needs_snapshot:
             snapshot = yield from self.snapshot()
-        elif block.transaction is not None and not block.holds_view:
+        elif not self.knows_rights:
+            yield from open_view(SNAPSHOT)
+        if snapshot is None and block.transaction is not None and not block.holds_view:
             block.see((yield from old_views.view_again(block.transaction)))
         granted = (yield from self.data.advisory.view_of_grant()) if self.data.advisory.is_granted else None
         return self.opened_on(block, snapshot, granted, takes_snapshot=takes_snapshot)
@@ -288,8 +290,12 @@ class Runner:
         coordinator.keeps_view |= coordinator.level is _STRONGEST is not usual
         return coordinator
 
+    @property
+    def knows_rights(self) -> bool:
+        """Whether a statement that takes no snapshot can take its rights from the newest view of this process."""
+        return self.data.identity is FIRST_IDENTITY or self.data.backend.has_newest_rights()
+
     def _newer_rights(self, transaction: Transaction, *, is_past: bool) -> NewerRights | None:
-        """The newest view of this node is enough, because a commit that changes rights waits for it (`commit`)."""
         if self.data.identity is FIRST_IDENTITY or (newest := self.data.backend.newest_view()) is None:
             return None
         if not (is_past or newest.newest_exceeds(CATALOG, CATALOG_END, transaction.version)):
@@ -442,7 +448,7 @@ class Runner:
         """The statement with the past that it reads, if it is an `ast.FromPast`."""
         if type(parsed.ast) is not ast.FromPast:
             return parsed
-        parsed, newest = self._engine.parse_exactly(parsed), self.data.backend.newest_view() or transaction.view
+        parsed, newest = self._engine.parse_exactly(parsed), self.data.backend.fresh_view() or transaction.view
         tree = parsed.ast if isinstance(parsed.ast, ast.FromPast) else unreachable("literals do not change the kind")
         now = clock()
 
@@ -819,6 +825,9 @@ class Runner:
         """The reply for an outcome. If the outcome is an error, it is raised."""
         if isinstance(outcome, Refused):
             raise outcome.to_error()
+        newest = self.data.backend.newest_view() if outcome.replayed else None
+        if newest is not None and newest.newest_exceeds(CATALOG, CATALOG_END, outcome.version - 1):
+            self.data.backend.spread(outcome.version)  # The first attempt may have changed rights, and ended early.
         stored, changes = split_changes(outcome.result)
         if changes is not None:
             changes.apply(self.data)

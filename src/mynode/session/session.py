@@ -204,13 +204,15 @@ class Session:
                 return None
         elif not block.is_ready_for_query or request.transaction not in (None, block.number):
             return None
-        variables = data.variables()
+        variables, needs_snapshot = data.variables(), block is None or block.needs_snapshot
+        if not (needs_snapshot or self._runner.knows_rights):
+            return None
         known = self._plans.find(request.sql, request.parameters, request.parameter_types, data.meaning())
         if known is None or not known[0].prepared.is_pure or (effective := data.state.settings.effective).is_tracing:
             return None
         data.backend.sql, data.limit_ms = request.sql, effective.statement_timeout_ms
         data.locks.sequence = request.sequence
-        return Query(self._runner, request, known, block is None or block.needs_snapshot, variables)
+        return Query(self._runner, request, known, needs_snapshot, variables)
 
     def execute(self, request: StatementRequest) -> Statement:
         """Begin a statement. An error that the driver throws into a step becomes the statement's final reply.

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from dataclasses import dataclass
 from typing import Any, override
 
@@ -43,6 +43,7 @@ class NodeHost(Host):
     sweeper: Inbox[WakeUp]
     reaper: Inbox[WakeUp]
     workers: Workers
+    knows_rights: Callable[[], bool]
     system_id: int = 0
 
     @property
@@ -65,6 +66,10 @@ class NodeHost(Host):
     @override
     def newest_view(self) -> ReadView:
         return self.newest.value
+
+    @override
+    def has_newest_rights(self) -> bool:
+        return self.knows_rights()
 
     @override
     def notifications(self) -> NotificationLog:

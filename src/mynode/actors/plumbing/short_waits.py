@@ -24,7 +24,7 @@ from mynode.base.ids import NodeId, Term
 from mynode.base.invariant import unreachable
 from mynode.base.limits import BATCH_JOBS, BATCH_PATIENCE_S
 from mynode.mvcc.view import ReadView
-from mynode.session.batch_messages import BatchAnswers, BatchRequests, Job, Returned
+from mynode.session.batch_messages import BatchAnswers, BatchedStatement, BatchRequests, Job, Returned
 from mynode.session.effects import Answer, Lock, OpenFreshView, OpenView, RunInBatch
 from mynode.transactions.lock_messages import Busy
 
@@ -40,11 +40,12 @@ class Guess(Frozen):
 
 
 class _Ask[T](Frozen):
-    """Who waits for a reply. `round` is given if the reply is a fresh view."""
+    """Who waits for a reply. `round` and `lease_s` are given if the reply is a fresh view."""
 
     waiters: list[T]
     round: int = 0
     is_guess: bool = False
+    lease_s: float = -inf
 
 
 class ShortWaits[T]:
@@ -82,8 +83,12 @@ class ShortWaits[T]:
         self._asked: dict[Reply[ReadView], list[T]] = {}
         """The requests for views that are neither answered nor abandoned, with their waiters."""
         self._jobs: list[tuple[T, Job]] = []
+        self._late: list[tuple[T, Job]] = []
+        """The jobs that have waited for one turn, so that releases could go first."""
         self._sent: dict[int, tuple[T, float]] = {}
         self._number = self._looks = 0
+        self._has_statement = False
+        """Whether one of `_jobs` is a statement."""
         self._busy_view: Reply[ReadView] | None = None
         """The last request for a fresh view, while at least `FEWEST_BUSY` statements wait for it."""
         self.looks_again = False
@@ -95,6 +100,7 @@ class ShortWaits[T]:
         match effect:
             case RunInBatch():
                 self._jobs.append((waiter, effect.job))
+                self._has_statement |= type(effect.job) is BatchedStatement
             case Lock():
                 granted: Forwarded[ReadView | Busy] = Forwarded(self._front.post, _Ask([waiter]))
                 self._access.ask_locks(effect, granted)
@@ -118,8 +124,18 @@ class ShortWaits[T]:
             self._looks += 1
         elif self._readers and not is_held:
             self._ask_for_view(queries if count >= FEWEST_BUSY else None)
-        while self._jobs:
-            jobs, self._jobs = self._jobs[:BATCH_JOBS], self._jobs[BATCH_JOBS:]
+        if self._jobs or self._late:
+            self._send_jobs()
+
+    def _send_jobs(self) -> None:
+        """A statement with SKIP LOCKED must not overtake a worker's release, of which its client may know."""
+        if self._has_statement and self._access.take_releases():
+            due, self._late, self.looks_again = self._late, self._jobs, True
+        else:
+            due, self._late = self._late + self._jobs, []
+        self._jobs, self._has_statement = [], False
+        while due:
+            jobs, due = due[:BATCH_JOBS], due[BATCH_JOBS:]
             numbered = list(enumerate([job for _, job in jobs], self._number + 1))
             if self._send(numbered):
                 deadline = trio.current_time() + BATCH_PATIENCE_S
@@ -130,7 +146,7 @@ class ShortWaits[T]:
 
     def _ask_for_view(self, guessing: T | None) -> None:
         readers, self._readers, post = self._readers, [], self._front.post
-        fresh: Forwarded[ReadView] = Forwarded(post, _Ask(readers, self.round))
+        fresh: Forwarded[ReadView] = Forwarded(post, _Ask(readers, self.round, False, self._access.next_lease()))
         self.round, self._looks = self.round + 1, 0
         try:
             self._access.ask_fresh_view(fresh, None if guessing is None else Forwarded(post, _Ask([guessing], 0, True)))
@@ -158,6 +174,7 @@ class ShortWaits[T]:
             unreachable("rpc_front has asked for nothing else")
         if isinstance(answer, ReadView):
             self.confirmed = max(self.confirmed, ask.round)
+            self._access.renew_lease(ask.lease_s)
             answer = Guess(answer) if ask.is_guess else answer
         self.ready += zip(ask.waiters, repeat(answer))
         self._asked.pop(reply, None)

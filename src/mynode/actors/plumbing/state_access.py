@@ -52,6 +52,8 @@ _LEFT_TO_COMMIT_S: Final = OUTCOME_PATIENCE_S / 3
 """So much of its time a command does not spend on waiting for disk space."""
 HURRY_INTERVAL_S: Final = 0.25
 """A node that waits for entries asks for a read index this often, and so counts as having clients."""
+RIGHTS_LEASE_S: Final = 0.2
+"""For so long after it has asked for a fresh view, a process knows all changes of rights; see `Pacer.spread`."""
 
 
 class ProposalIds:
@@ -101,7 +103,9 @@ class StateAccess:
         self._alarms = alarms
         self._space = space
         self.check_own_room = space.check_own_room
-        self._hurried_s = -inf
+        self._hurried_s = self._rights_until_s = -inf
+        self.newest_catalog: Version = 0
+        """In a worker, the last change of the catalog that its core has applied."""
         self._proposed_bytes = 0
         """The room that the open proposals need."""
 
@@ -119,6 +123,19 @@ class StateAccess:
         if (until_ms := standing.fresh_until_ms) == -inf or self._newest.value.version < standing.commit:
             return False
         return 1_000 * self._clock() < until_ms
+
+    def has_newest_rights(self) -> bool:
+        """Whether `newest_view` has every change of rights that has been acknowledged by now."""
+        is_leased = self._clock() < self._rights_until_s
+        return (is_leased and self._newest.value.version >= self.newest_catalog) or self.is_newest_fresh()
+
+    def next_lease(self) -> float:
+        """Call this before asking for a fresh view, and pass the result to `renew_lease` when it has come."""
+        return self._clock() + RIGHTS_LEASE_S
+
+    def renew_lease(self, until_s: float) -> None:
+        """See `next_lease`."""
+        self._rights_until_s = max(self._rights_until_s, until_s)
 
     async def open_view(self, at_least: Version) -> ReadView:
         """The newest view of this node, once it has applied `at_least`."""
@@ -163,6 +180,14 @@ class StateAccess:
             self._workers.poll()  # Its client may know that a session of a worker has released the lock.
         if not self._locks.post(LockAsk(lock, reply)):
             reply.answer(busy_error())
+
+    def take_releases(self) -> bool:
+        """Take the releases that workers have sent by now. Returns whether the locks actor has yet to pass some on."""
+        if not self._workers.exist:
+            return False
+        waiting = self._locks.waiting
+        self._workers.poll()
+        return self._locks.waiting > waiting
 
     def unlock(self, releases: list[tuple[Release | Announce, bool]]) -> None:
         """Send the `HeldLocks.releases` of a session."""

@@ -9,6 +9,7 @@ from mynode.actors.plumbing.cluster_messages import CancelBackend, SignalBackend
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId
 from mynode.base.pausing import NodeRequest
+from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Standing
 from mynode.raft.messages import Entry
 from mynode.session.backends import node_pids
@@ -124,7 +125,7 @@ class Workers:
     def note_standing(self, standing: Standing) -> None:
         """Raft has taken a step. Call this before anybody can learn of its effects."""
 
-    def note_applied(self, entries: Sequence[Entry], *, has_notifications: bool) -> None:
+    def note_applied(self, entries: Sequence[Entry], view: ReadView, *, has_notifications: bool) -> None:
         """The state machine has applied these. Call this before it shows their view."""
 
     def note_checkpoint(self, engine: PageEngine) -> None:

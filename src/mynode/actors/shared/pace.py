@@ -17,11 +17,14 @@ import trio
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_messages import FindOldest, Oldest
 from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.plumbing.state_access import RIGHTS_LEASE_S
 from mynode.base.ids import NodeId, Version
 
 PATIENCE_S: Final = 1.0
 _EXCUSED_S: Final = 20.0
 """Bulk work waits that long for a node, and then leaves it behind for this long. So a dead node costs it 5 %."""
+_LEASE_ENDS_S: Final = 1.5 * RIGHTS_LEASE_S
+"""Another node's clock may run slower."""
 _POLL_S: Final = 0.005
 _NEAR_S: Final = 0.005
 _MOST_UNASKED: Final = 31
@@ -53,9 +56,20 @@ class Pacer:
         await self._until_applied(peers, wanted, is_urgent=is_urgent)
 
     async def spread(self, version: Version) -> None:
-        """Wait until the other nodes have applied this version, except those that are silent or far behind."""
-        peers = [peer for peer in self._client.peers_for(None) if not self._paces[peer].is_excused(trio.current_time())]
-        await self._until_applied(peers, version, is_urgent=True)
+        """Wait until no statement can begin on another node without the rights of this committed version.
+
+        Either that node has applied it, or its lease has run out (`StateAccess.has_newest_rights`).
+        """
+        peers, began, have_applied = self._client.peers_for(None), trio.current_time(), False
+        try:
+            asked = [peer for peer in peers if not self._paces[peer].is_excused(began)]
+            await self._until_applied(asked, version, is_urgent=True)
+            now = trio.current_time()
+            have_applied = len(asked) == len(peers) and not any(self._paces[peer].is_excused(now) for peer in asked)
+        finally:
+            if peers and not have_applied:
+                with trio.CancelScope(shield=True):
+                    await trio.sleep_until(began + _LEASE_ENDS_S)
 
     async def _until_applied(self, peers: Iterable[NodeId], wanted: Version, *, is_urgent: bool) -> None:
         request = FindOldest(wanted if is_urgent else 0)

@@ -31,7 +31,7 @@ from mynode.storage.pages.engine import PageEngine
 from mynode.storage.pages.format import Meta
 from mynode.storage.pages.held import HeldCheckpoint
 
-_HEAD: Final = struct.Struct("<6qd")
+_HEAD: Final = struct.Struct("<7qd")
 _FIRST_OFFSET: Final = 4 * KIB
 _READ_BYTES: Final = MIB
 
@@ -45,6 +45,7 @@ class Head(msgspec.Struct):
         facts: the number of the newest `Facts`.
         file: how often a snapshot has begun to replace the page file.
         tables: the offset of the newest `Tables`; 0 if these are empty.
+        catalog: no later entry has changed the catalog.
         commit, fresh_until_ms: see `Standing`.
     """
 
@@ -53,6 +54,7 @@ class Head(msgspec.Struct):
     facts: int = 0
     file: int = 0
     tables: int = 0
+    catalog: LogIndex = 0
     commit: LogIndex = 0
     fresh_until_ms: float = -inf
 
@@ -120,6 +122,8 @@ class Feed:
         written, engine.cache.written = engine.cache.written or [], []
         self.base = Base(number, held.meta, self.head.file, starts[0][1] if starts else self.head.end, written)
         self._bases[number] = self.base.offset, held
+        if held.meta.applied.index > self.head.applied:  # A snapshot may have changed anything.
+            self.head.catalog = held.meta.applied.index
         self._append(self.base, held.meta.applied.index)
         self.show_tables(self._tables)  # Their last record may soon be released.
 

@@ -22,12 +22,15 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.base.limits import KIB, MAX_CONNECTIONS, MAX_SESSIONS, MAX_WORKERS
 from mynode.base.security.cluster_token import ClusterToken
+from mynode.mvcc.keyspace import CATALOG
+from mynode.mvcc.view import ReadView
 from mynode.node.workers.branches import Router, Trunk
 from mynode.node.workers.feed import Feed, Tables
 from mynode.node.workers.link import Link, Wire
 from mynode.node.workers.messages import CatchUp, MoveToBase, SendReport
 from mynode.raft.effects import Standing
 from mynode.raft.messages import Entry
+from mynode.relation.keys import CATALOG_END
 from mynode.session.backends import PIDS_PER_NODE, Backends, node_pids
 from mynode.session.host import ReadFigures
 from mynode.storage.pages.engine import PageEngine
@@ -284,7 +287,7 @@ class Pool(Workers):
 
     @override
     def poll(self) -> None:
-        for member in list(self.members.values()):
+        for member in [each for each in self.members.values() if each.sessions]:
             member.link.poll()
 
     def nudge(self) -> None:
@@ -310,7 +313,9 @@ class Pool(Workers):
         self.feed.show_standing(standing)
 
     @override
-    def note_applied(self, entries: Sequence[Entry], *, has_notifications: bool) -> None:
+    def note_applied(self, entries: Sequence[Entry], view: ReadView, *, has_notifications: bool) -> None:
+        if view.newest_exceeds(CATALOG, CATALOG_END, self.feed.head.applied):
+            self.feed.head.catalog = view.version
         self.feed.add_entries(entries)
         if has_notifications or self.feed.head.end - self._announced_end > _UNANNOUNCED_BYTES:
             self.nudge()

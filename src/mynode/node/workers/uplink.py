@@ -120,7 +120,9 @@ class Uplink(Inbox[Any]):
 
 
 class CoreLocks(FrontLocks):
-    """The locks of a worker's front. It learns from the feed which tables are locked."""
+    """The locks of a worker's front. It learns from the feed which tables are locked, and whether rights may have
+    changed.
+    """
 
     def __init__(self, access: StateAccess, shared: NodeLocks, feed: File) -> None:
         super().__init__(access)
@@ -128,7 +130,9 @@ class CoreLocks(FrontLocks):
 
     @override
     def refresh(self) -> None:
-        if (head := read_head(self._feed)).tables != self._offset:
+        head = read_head(self._feed)
+        self._access.newest_catalog = head.catalog
+        if head.tables != self._offset:
             tables, self._offset = read_tables(self._feed, head), head.tables
             self._shared.locked_tables, self._shared.loaded_tables = tables.locked, tables.loaded
 

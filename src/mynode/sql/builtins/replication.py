@@ -195,6 +195,10 @@ def _check_runs_once(context: ExecutionContext) -> None:
         )
 
 
+def _current_lsn(context: ExecutionContext) -> Citext:
+    return lsn_of(current_position(context.backend().fresh_view() or context.transaction.view))
+
+
 def _position(context: ExecutionContext) -> Position:
     return current_position(context.backend().newest_view() or context.transaction.view)
 
@@ -262,9 +266,7 @@ FUNCTIONS: Final = (
     _VOLATILE("pg_replication_slot_advance", (NAME, PG_LSN), _slot_and("end_lsn"), _advance),
     *_reading_functions(),
     *(
-        _WITH_CONTEXT(
-            f"pg_current_wal_{kind}lsn", (), PG_LSN, lambda context: lsn_of(_position(context)), volatile=True
-        )
+        _WITH_CONTEXT(f"pg_current_wal_{kind}lsn", (), PG_LSN, _current_lsn, volatile=True)
         for kind in ("", "insert_", "flush_")
     ),
     *(

@@ -122,6 +122,9 @@ class SessionBackend(Protocol):
     def rows(self, pid: int | None, now: datetime) -> list[BackendRow]:
         """The rows of all sessions of the cluster, or of one."""
 
+    def fresh_view(self) -> ReadView | None:
+        """Like `newest_view`, with all that was acknowledged before the statement."""
+
     def newest_view(self) -> ReadView | None:
         """That of its node, if it has one."""
 

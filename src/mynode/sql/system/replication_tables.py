@@ -90,7 +90,7 @@ FILLINGS: Final = {
 def _slots(context: BackendContext) -> Iterator[tuple[Slot, int, BackendRow | None]]:
     """Each slot, how far it is behind, and its holder. Slots are outside of transactions and their snapshots."""
     backend = context.backend()
-    view = backend.newest_view() or context.transaction.view
+    view = backend.fresh_view() or context.transaction.view
     slots, position = all_slots(view.tree), current_position(view)
     sessions = backend.rows(None, context.present()) if any(slot.holder for slot in slots) else []
     for slot in slots:
