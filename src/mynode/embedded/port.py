@@ -37,8 +37,12 @@ class _PortLogins(Logins):
         self._verifier = verifier
 
     @override
-    async def admit(self, caller: Caller, name: str | None, *, needs_proof: bool = False) -> str | Verifier:
-        return self._verifier if name == SUPERUSER else await super().admit(caller, name, needs_proof=needs_proof)
+    async def admit(
+        self, caller: Caller, name: str | None, *, needs_proof: bool = False, is_for_sql: bool = False
+    ) -> str | Verifier:
+        if name == SUPERUSER:
+            return self._verifier
+        return await super().admit(caller, name, needs_proof=needs_proof, is_for_sql=is_for_sql)
 
     @override
     async def name_of(self, caller: Caller, user: str, proven: Verifier) -> str:
