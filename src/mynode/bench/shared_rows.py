@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from mynode.base.errors import MyNodeError
+from mynode.base.own_settings import EQUALS
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.bench.workload import VerificationError, Workload, make_table
 from mynode.client.client import Client
@@ -16,7 +17,7 @@ class IncrementWorkload(Workload):
 
     name = "increment"
     default_rows = 1
-    _UPDATE = "UPDATE bench_increment SET value = value + 1 WHERE id = ?"
+    _UPDATE = f"UPDATE bench_increment SET value = value OPERATOR(pg_catalog.+) 1 WHERE id {EQUALS} ?"
 
     async def prepare(self, client: Client) -> None:
         self._row_of: dict[Session, int] = {}
@@ -53,8 +54,8 @@ class TransferWorkload(Workload):
 
     name = "transfer"
     default_rows = 100
-    _SELECT = "SELECT value FROM bench_transfer WHERE id = ?"
-    _UPDATE = "UPDATE bench_transfer SET value = ? WHERE id = ?"
+    _SELECT = f"SELECT value FROM bench_transfer WHERE id {EQUALS} ?"
+    _UPDATE = f"UPDATE bench_transfer SET value = ? WHERE id {EQUALS} ?"
 
     async def prepare(self, client: Client) -> None:
         self._committed = 0
@@ -106,7 +107,7 @@ async def _fill(client: Client, table: str, rows: int, value: int) -> None:
 
 async def _total(client: Client, table: str) -> int:
     """The sum of all values, read in one statement."""
-    total = (await client.execute(f"SELECT SUM(value) FROM {table}")).rows[0][0]
+    total = (await client.execute(f"SELECT pg_catalog.sum(value) FROM {table}")).rows[0][0]
     if not isinstance(total, int):
         raise VerificationError(f"{table} has the sum {total!r}")
     return total

@@ -8,6 +8,7 @@ from random import Random
 from typing import ClassVar
 
 from mynode.base.errors import MyNodeError
+from mynode.base.own_settings import EQUALS
 from mynode.base.sql_errors import UniqueViolationError
 from mynode.client.client import Client
 from mynode.client.session import Session
@@ -63,11 +64,11 @@ class ReadWorkload(Workload):
 
     name = "read"
     default_rows = 1_000
-    _SELECT = "SELECT value FROM bench_read WHERE id = ?"
+    _SELECT = f"SELECT value FROM bench_read WHERE id {EQUALS} ?"
 
     async def prepare(self, client: Client) -> None:
         self._values = [random_text(self.random) for _ in range(self.rows)]
-        await make_table(client, "bench_read", "TEXT")
+        await make_table(client, "bench_read", "pg_catalog.text")
         rows = list(enumerate(self._values, start=1))
         for first in range(0, self.rows, _ROWS_PER_INSERT):
             batch = rows[first : first + _ROWS_PER_INSERT]
@@ -103,7 +104,7 @@ class WriteWorkload(Workload):
     async def prepare(self, client: Client) -> None:
         self._values = [random_text(self.random) for _ in range(self._VALUES)]
         self._acknowledged = bytearray()  # by id - 1: 0 tried, 1 acknowledged
-        await make_table(client, "bench_write", "TEXT")
+        await make_table(client, "bench_write", "pg_catalog.text")
 
     def next_item(self) -> int:
         self._acknowledged.append(0)

@@ -19,6 +19,7 @@ import trio
 
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.log import Log
+from mynode.base.own_settings import OWN_SETTINGS
 from mynode.base.sql_errors import SerializationFailureError
 from mynode.bench.workload import VerificationError
 from mynode.client.client import Client
@@ -106,7 +107,7 @@ class Bank:
         try:
             async with self._client.transaction(timeout=TIMEOUT_S) as session:
                 await session.execute("SET TRANSACTION ISOLATION LEVEL SERIALIZABLE")  # whatever the default is
-                await session.execute("SET LOCAL search_path = ''")  # Nobody's overloads run as the console's user.
+                await session.execute(f"SET LOCAL search_path = {OWN_SETTINGS['search_path']}")
                 await work(session)
         except MyNodeError as error:
             if type(error).retryable or isinstance(error, _PASSING):  # No instance is retryable in a transaction.

@@ -13,9 +13,8 @@ import trio
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client
+from mynode.client.own_sessions import AS_VIEWER, own_session
 from mynode.session.api import Row
-from mynode.session.settings import DATABASE, SEARCH_PATH, Settings
-from mynode.session.state import SessionState
 from mynode.trio import connect
 
 TIMEOUT_S: Final = 5
@@ -114,7 +113,5 @@ async def _databases(client: Client, first: str) -> dict[str, list[Row]]:
 
 
 async def _rows(client: Client, database: str, query: str) -> list[Row]:
-    async with client.session(node=0) as session:
-        # The owner of the database could put its own functions on the path, and they would run as the console's user.
-        session.state = SessionState(Settings({DATABASE: database, SEARCH_PATH: "pg_catalog"})).encoded()
+    async with own_session(client, database, AS_VIEWER, node=0) as session:
         return (await session.execute(query)).rows

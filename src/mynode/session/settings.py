@@ -126,8 +126,6 @@ SERIALIZABLE: Final = "serializable"
 READ_COMMITTED: Final = "read committed"
 LEVELS: Final = (SERIALIZABLE, "repeatable read", READ_COMMITTED, "read uncommitted")
 """The isolation levels, the strongest first."""
-WITHOUT_LIMITS: Final = {DEFAULT_READ_ONLY: "off", ROLE: NO_ROLE, "statement_timeout": "0", "temp_file_limit": "-1"}
-"""What the node's own sessions set, so that no stored default stops their work."""
 SPELLINGS: Final = {"timezone": "TimeZone", "datestyle": "DateStyle", "intervalstyle": "IntervalStyle"}
 """The names that PostgreSQL does not show in lower case."""
 

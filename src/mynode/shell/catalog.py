@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
+from mynode.base.own_settings import EQUALS
 from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.sql.syntax.keywords import quoted
@@ -14,9 +15,6 @@ MAX_TABLES_COMPLETED = 200
 
 
 _LAST_NAME = re.compile(r'(?:"(?P<quoted>(?:[^"]|"")+)"|(?P<plain>[^\s".;]+))$')
-EQUALS = "OPERATOR(pg_catalog.=)"
-"""The shell's own queries run with the user's search path. So all their names have a schema, also those of operators,
-or another role's overloads could run with the user's rights."""
 _REST = (
     f"""SELECT column_name, CASE
         WHEN is_identity {EQUALS} 'YES' THEN pg_catalog.format('GENERATED %s AS IDENTITY', identity_generation)

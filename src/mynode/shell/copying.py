@@ -16,12 +16,12 @@ from mynode.base.copy_errors import GatheredLines, without_copied_row
 from mynode.base.errors import ConfigError, MyNodeError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.ids import Version
+from mynode.base.own_settings import EQUALS
 from mynode.base.sql_errors import InsufficientPrivilegeError, SqlError
 from mynode.client.execute_many import Repetition
 from mynode.client.result import Result
 from mynode.client.session import Session
 from mynode.session.api import ColumnInfo, Row, TransactionStatus
-from mynode.shell.catalog import EQUALS
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import quoted

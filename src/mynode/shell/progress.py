@@ -9,10 +9,10 @@ from typing import Final
 import trio
 
 from mynode.base.errors import MyNodeError
+from mynode.base.own_settings import EQUALS
 from mynode.client.client import Client
 from mynode.client.session import Session
 from mynode.session.api import short_id
-from mynode.shell.catalog import EQUALS
 from mynode.shell.printer import Printer
 
 INTERVAL_S: Final = 1.0

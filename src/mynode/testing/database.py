@@ -16,6 +16,8 @@ from typing import Final, Literal
 
 import psycopg
 
+from mynode.base.own_settings import OWN_SETTINGS, WITHOUT_ROLE
+
 _START_TIMEOUT_S: Final = 90
 _LOOK_AGAIN_S: Final = 0.01
 _TEMPLATE: Final = "test_template"
@@ -84,8 +86,10 @@ def _url(address: str, database: str) -> str:
 
 def _connect(address: str) -> psycopg.Connection:
     """The options override variables such as PGSSLMODE, which are meant for another server."""
+    settings = {**OWN_SETTINGS, **WITHOUT_ROLE}
+    options = " ".join(f"-c {name}={text.replace(' ', '')}" for name, text in settings.items())
     return psycopg.connect(
-        _url(address, "mynode"), autocommit=True, sslmode="disable", gssencmode="disable", options=""
+        _url(address, "mynode"), autocommit=True, sslmode="disable", gssencmode="disable", options=options
     )
 
 

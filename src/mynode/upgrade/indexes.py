@@ -6,7 +6,8 @@ from collections.abc import Iterator
 
 from mynode.base.sql_errors import SqlError
 from mynode.relation.catalog import Catalog
-from mynode.relation.names import is_temporary
+from mynode.relation.defaults import defaults_for
+from mynode.relation.names import DEFAULT_PATH, is_temporary
 from mynode.relation.schema import Index, Table
 from mynode.sql.catalog.names import use_types
 from mynode.sql.syntax.keywords import quoted
@@ -28,12 +29,14 @@ def outdated_indexes(catalog: Catalog) -> Iterator[Task]:
 
 
 def outdated_partitions(catalog: Catalog) -> Iterator[Task]:
-    """Move the rows that now belong to another partition."""
+    """Move the rows that now belong to another partition. Their checks run as the table's owner, with its path."""
     use_types(catalog)
     for table in _lasting_tables(catalog):
         if table.partitioning is not None and _may_be_misplaced(table, catalog):
             name = f"{quoted(table.schema)}.{quoted(table.name)}"
-            yield Task(f"the partition key of {name}", f"REINDEX TABLE {name}", differing(table.partitioning.rules))
+            rules = differing(table.partitioning.rules)
+            path = defaults_for(catalog.defaults, table.owner, catalog.database).get("search_path", DEFAULT_PATH)
+            yield Task(f"the partition key of {name}", f"REINDEX TABLE {name}", rules, path=path)
 
 
 def _lasting_tables(catalog: Catalog) -> Iterator[Table]:

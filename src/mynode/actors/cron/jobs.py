@@ -24,15 +24,10 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.relation.catalog import Catalog
 from mynode.relation.keys import ABOVE, CATALOG_END, row_prefix
 from mynode.relation.names import relation_key
-from mynode.session.settings import DEFAULT_ISOLATION, REPLICATION_ROLE, SEARCH_PATH, SERIALIZABLE
+from mynode.session.settings import DEFAULT_ISOLATION, REPLICATION_ROLE, SERIALIZABLE
 from mynode.values.types import Row
 
-_SETTINGS: Final = {
-    SEARCH_PATH: '""',
-    DEFAULT_ISOLATION: SERIALIZABLE,
-    REPLICATION_ROLE: "origin",
-    "lock_timeout": "0",
-}
+_SETTINGS: Final = {DEFAULT_ISOLATION: SERIALIZABLE, REPLICATION_ROLE: "origin"}
 _IS_SEALED: Final = "coalesce(s.seal = mynode_cron_seal(j.username), false)"
 _LIST: Final = f"""
     SELECT jobid, j.jobid IS NULL, coalesce(active, false), {_IS_SEALED}, coalesce(schedule, ''), coalesce(command, ''),

@@ -31,6 +31,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.database_names import databases
+from mynode.session.settings import SEARCH_PATH
 from mynode.upgrade import isolation_levels
 from mynode.upgrade.migration import STEPS
 from mynode.upgrade.tasks import Task
@@ -156,7 +157,7 @@ class Upgrader:
         """Whether the task has come to an end, good or bad."""
         failure = None if task.failure is None else InvalidObjectDefinitionError(task.failure)
         error = failure or await run_own_statement(
-            self._front, self._random, database, task.sql, {}, timeout_s=_TASK_TIMEOUT_S
+            self._front, self._random, database, task.sql, {SEARCH_PATH: task.path}, timeout_s=_TASK_TIMEOUT_S
         )
         if error is None:
             log.info("converted", database=database, subject=task.subject)

@@ -5,18 +5,22 @@ from __future__ import annotations
 from collections.abc import Mapping
 from contextlib import closing
 from random import Random
+from typing import Final
 
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.errors import MyNodeError, ShuttingDownError
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
+from mynode.base.own_settings import OWN_SETTINGS, WITHOUT_ROLE
 from mynode.relation.database_names import FIRST_NAME
 from mynode.relation.roles import SUPERUSER
 from mynode.session.api import Completion, ErrorInfo, Row, StatementRequest, TransactionStatus
-from mynode.session.settings import DATABASE, WITHOUT_LIMITS, Settings
+from mynode.session.settings import DATABASE, Settings
 from mynode.session.state import SessionState
 from mynode.sql.builtins.formatting import quote_literal
 from mynode.values.types import MAX_INTEGER
+
+_SETTINGS: Final = {**OWN_SETTINGS, **WITHOUT_ROLE, "temp_file_limit": "-1"}
 
 
 class LocalSession:
@@ -79,7 +83,7 @@ class OwnSession(LocalSession):
     """A session of the superuser, which no limit and no stored default stops."""
 
     def __init__(self, front: SessionPort, random: Random, database: str, settings: Mapping[str, str]) -> None:
-        super().__init__(front, random.randbytes(16), SUPERUSER, {DATABASE: database, **WITHOUT_LIMITS, **settings})
+        super().__init__(front, random.randbytes(16), SUPERUSER, {DATABASE: database, **_SETTINGS, **settings})
         self.connection.client.is_own = True
 
 

@@ -9,6 +9,7 @@ from typing import Final
 
 from mynode.actors.subscriber.connection import SourceConnection, TextRow, connected
 from mynode.base.frozen import Frozen
+from mynode.base.own_settings import FIRST_STATEMENTS, KNOWN_SETTINGS, setting_query
 from mynode.base.sql_errors import DuplicateObjectError, FeatureNotSupportedError, PrerequisiteStateError, SourceError
 from mynode.relation.pgoutput import lsn_text, read_lsn
 from mynode.relation.subscriptions import Subscription
@@ -20,14 +21,8 @@ _OLDEST_VERSION: Final = 150_000
 _FILTERS_ORIGINS_SINCE: Final = 160_000
 """An older source sends all transactions, and `batches` leaves out those with an origin."""
 _SETTINGS: Final = {
-    "search_path": "",
-    "DateStyle": "ISO",
-    "IntervalStyle": "postgres",
-    "extra_float_digits": "3",
-    "standard_conforming_strings": "on",
-    "row_security": "off",  # A policy is then an error, instead of hiding rows from the copy.
+    "restrict_nonsystem_relation_kind": "view",  # An owner could swap a table for a view that calls its functions.
     "wal_sender_timeout": "10s",  # A paused leader keeps the slot from its successor for so long.
-    **dict.fromkeys(("statement_timeout", "lock_timeout", "transaction_timeout", "idle_session_timeout"), "0"),
     "idle_in_transaction_session_timeout": "0",
 }
 _ESCAPE: Final = re.compile(r"\\(.)", re.DOTALL)
@@ -166,11 +161,9 @@ async def publisher_of(login: Login) -> AsyncIterator[Publisher]:
     async with connected(login) as connection:
         if connection.version < _OLDEST_VERSION:
             raise FeatureNotSupportedError("a publisher before PostgreSQL 15 is not supported", hint="Upgrade it.")
-        known = await connection.query("SELECT name FROM pg_catalog.pg_settings")
-        calls = (
-            f"pg_catalog.set_config('{name}', '{_SETTINGS[name]}', false)" for name in _SETTINGS if (name,) in known
-        )
-        await connection.query(f"SELECT {', '.join(calls)}")
+        for statement in FIRST_STATEMENTS:
+            await connection.query(statement)
+        await connection.query(setting_query(_SETTINGS, [row[0] for row in await connection.query(KNOWN_SETTINGS)]))
         yield Publisher(connection)
 
 

@@ -33,7 +33,7 @@ from mynode.base.sql_errors import SerializationFailureError, SourceError
 from mynode.relation.catalog import Catalog
 from mynode.relation.pgoutput import lsn_text
 from mynode.relation.subscriptions import Failure, Standing, Subscription, start_of
-from mynode.session.settings import DEFAULT_ISOLATION, REPLICATION_ROLE, SEARCH_PATH
+from mynode.session.settings import DEFAULT_ISOLATION, REPLICATION_ROLE
 from mynode.sql.execution.subscriptions import steps
 from mynode.sql.execution.subscriptions.progress import slot_lost
 from mynode.sql.execution.subscriptions.source import Login
@@ -52,11 +52,6 @@ _PASSING: Final = "08", "2F003", "25P03", "40", "53", "55006", "55P03", "57", "5
 """The SQLSTATEs, or their classes, of the errors that another attempt may not meet."""
 _SETTINGS: Final = {
     REPLICATION_ROLE: "replica",
-    SEARCH_PATH: '""',
-    "row_security": "off",
-    "datestyle": "ISO, MDY",
-    "intervalstyle": "postgres",
-    "lock_timeout": "0",
     "idle_in_transaction_session_timeout": "1d",
     DEFAULT_ISOLATION: "repeatable read",  # At READ COMMITTED, a step runs again after any write in the cluster.
 }

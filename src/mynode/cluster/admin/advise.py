@@ -11,6 +11,7 @@ from typing import Final
 import trio
 
 import mynode.trio
+from mynode.client.own_sessions import AS_VIEWER, own_session
 
 _COLUMNS: Final = ("rank", "kind", "datname", "subject", "evidence", "statement")
 _QUERY: Final = f"SELECT {', '.join(_COLUMNS)} FROM pg_catalog.mynode_advice"
@@ -27,8 +28,11 @@ def show_advice(addresses: str, database: str | None, *, as_json: bool) -> None:
 
 
 async def _read(addresses: str, database: str | None) -> list[dict[str, object]]:
-    async with mynode.trio.connect(addresses, database=database or "mynode") as client:
-        return [dict(zip(_COLUMNS, row, strict=True)) for row in (await client.execute(_QUERY)).rows]
+    async with (
+        mynode.trio.connect(addresses) as client,
+        own_session(client, database or "mynode", AS_VIEWER) as session,
+    ):
+        return [dict(zip(_COLUMNS, row, strict=True)) for row in (await session.execute(_QUERY)).rows]
 
 
 def _lines(advice: Mapping[str, object]) -> Iterator[str]:

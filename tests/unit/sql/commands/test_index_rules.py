@@ -13,8 +13,10 @@ from mynode.base.errors import IndexNotRebuiltError, NoQuorumError
 from mynode.base.sql_errors import SqlError
 from mynode.base.versions import OLDER_MEMBERS
 from mynode.mvcc.transaction import Transaction
-from mynode.relation.catalog import Catalog, put_table
+from mynode.relation.catalog import Catalog, mark_changed, put_table
+from mynode.relation.defaults import EVERY_DATABASE, Scope, change_default
 from mynode.relation.index_check import check_indexes
+from mynode.relation.roles import SUPERUSER_ID
 from mynode.upgrade.indexes import outdated_indexes, outdated_partitions
 from mynode.values import rules, time_zones
 from tests.support.caches import evict_results
@@ -284,6 +286,15 @@ def test_rows_that_move_are_checked_as_the_owner_of_their_table():
     database.execute("CREATE TABLE rest PARTITION OF t (CHECK (current_user = 'ann')) DEFAULT")
     migrate(database)
     assert database.rows("SELECT n FROM rest") == [(1,)]
+
+
+def test_rows_that_move_are_checked_with_the_path_of_their_owner():
+    database = built_by_other_rules(*DAYS)
+    transaction = Transaction(database.view)
+    change_default(transaction, Scope(SUPERUSER_ID, EVERY_DATABASE), "search_path", "far")
+    mark_changed(transaction)
+    assert database.commit(transaction)
+    assert [task.path for task in outdated_partitions(Catalog.load(database.view))] == ["far"]
 
 
 def test_a_table_keeps_the_hashes_of_an_older_release_until_its_rows_move():

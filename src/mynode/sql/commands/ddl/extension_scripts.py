@@ -6,6 +6,7 @@ from collections import deque
 from collections.abc import Iterable
 from importlib.resources import files
 
+from mynode.base.own_settings import OWN_PATH
 from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, SqlError
 from mynode.relation.extensions import Extension
 from mynode.relation.routines import Routine
@@ -47,7 +48,7 @@ def uninstall(extension: Extension, command: Command) -> None:
 
 
 def _run(statements: Iterable[str], context: ExecutionContext) -> None:
-    with settings.applied((("search_path", (BUILT_IN, "pg_temp")),), context):
+    with settings.applied((("search_path", OWN_PATH),), context):
         try:
             for text in statements:
                 use_usable_path(context.unrecorded_catalog())

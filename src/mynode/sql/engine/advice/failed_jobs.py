@@ -10,6 +10,7 @@ import msgspec
 
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import InsufficientPrivilegeError
+from mynode.sql.catalog.session_context import without_search_path
 from mynode.sql.engine.advice.survey import Advice, Survey, counted, sql_name
 
 _FAILING: Final = """
@@ -25,11 +26,12 @@ def failed_jobs(survey: Survey) -> Iterator[Advice]:
     """The active jobs that the current role can read, if their last run has failed, or any run in the last day."""
     if survey.catalog.additions.extension("pg_cron") is None:
         return
-    try:
-        _, batches = survey.context.services().query(survey.context, _FAILING) or unreachable("it is a query")
-    except InsufficientPrivilegeError:
-        return
-    rows = msgspec.convert(list(chain.from_iterable(batches)), list[tuple[int, str | None, int, int, bool]])
+    with without_search_path():
+        try:
+            _, batches = survey.context.services().query(survey.context, _FAILING) or unreachable("it is a query")
+        except InsufficientPrivilegeError:
+            return
+        rows = msgspec.convert(list(chain.from_iterable(batches)), list[tuple[int, str | None, int, int, bool]])
     for job, name, failures, run, is_last in rows:
         evidence = (
             f"Its last run has {'failed' if is_last else 'succeeded'}, with {counted(failures, 'failure')} in the last "
