@@ -15,7 +15,8 @@ import trio
 
 from mynode.importer import rows
 from mynode.importer.dump import PgDump
-from mynode.importer.servers import begin_snapshot, connect
+from mynode.importer.record import Record, create_record, read_record
+from mynode.importer.servers import begin_snapshot, connect, value
 from mynode.importer.tables import tables_of
 from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import ForkedProcess, run_mynode, running_node
@@ -342,6 +343,23 @@ def test_the_code_of_a_table_runs_as_its_owner(node: str) -> None:
         copy.write("1\n")
 
 
+async def test_the_owner_of_the_target_cannot_forge_a_record(server: SourceServer, node: str) -> None:
+    run(f"postgresql://mynode@{node}/mynode", "CREATE USER forger", "CREATE DATABASE forged OWNER forger")
+    forged = "CREATE SCHEMA mynode_import; CREATE VIEW mynode_import.record AS SELECT current_user AS json"
+    run(f"postgresql://forger@{node}/forged", forged)
+    code, said = await run_mynode("import", server.url(), node, "--database=forged")
+    assert (code, "was not created by an import" in said) == (1, True), said
+
+
+def test_default_privileges_do_not_open_the_record(node: str) -> None:
+    run(f"postgresql://mynode@{node}/mynode", "CREATE ROLE anybody", "CREATE DATABASE generous")
+    with connect(f"postgresql://mynode@{node}/generous") as target:
+        target.execute("ALTER DEFAULT PRIVILEGES GRANT ALL ON TABLES TO PUBLIC, anybody")
+        create_record(target, record := Record("source", None, (), "", ()))
+        assert read_record(target) == record
+        assert not value(target, "SELECT has_table_privilege('anybody', 'mynode_import.record', 'UPDATE')")
+
+
 async def test_the_superuser_keeps_its_settings_in_the_database(server: SourceServer, node: str) -> None:
     run(server.url(), "CREATE DATABASE tokyo", "ALTER ROLE postgres SET timezone = 'Asia/Tokyo'")
     code, said = await run_mynode("import", server.url("tokyo"), node)
@@ -360,5 +378,5 @@ def test_large_objects_come_from_the_snapshot_of_the_rows(server: SourceServer, 
         with connect(old) as source, connect(new) as target:
             begin_snapshot(source)
             run(old, "SELECT lo_unlink(77), lo_from_bytea(78, 'late')")
-            rows.copy_large_objects(source, target, PgDump(old, source.info.server_version))
+            rows.copy_large_objects(source, target, PgDump(old, source))
         assert run(new, "SELECT oid, lo_get(oid) FROM pg_largeobject_metadata") == [(77, b"early")]

@@ -185,6 +185,60 @@ def test_only_a_superuser_skips_triggers_and_foreign_keys_hold_even_then(databas
     assert database.run("SELECT DISTINCT tgenabled FROM pg_trigger WHERE NOT tgisinternal") == [("O",)]
 
 
+def test_the_triggers_of_each_owner_run_with_its_rights_and_its_path(database):
+    database.run(
+        "CREATE TABLE audit (who text); GRANT INSERT ON audit TO PUBLIC; CREATE SCHEMA far",
+        "CREATE VIEW far.log AS TABLE audit; GRANT USAGE ON SCHEMA far TO bob; GRANT INSERT ON far.log TO bob",
+        "CREATE VIEW log AS SELECT who FROM audit; GRANT INSERT ON log TO bob",
+        "CREATE FUNCTION note() RETURNS trigger LANGUAGE plpgsql AS $$BEGIN "
+        "INSERT INTO log VALUES (concat(current_user, ' in ', current_schema)); RETURN NULL; END$$",
+        *(f"CREATE TRIGGER note AFTER INSERT ON {name} EXECUTE FUNCTION note()" for name in ("feed", "entry", "tag")),
+    )
+    before, version = database.rows(), database.mistake("DELETE FROM feed")
+    database.run(
+        f"ALTER TABLE entry OWNER TO bob; GRANT SELECT ON entry TO ann; ALTER ROLE bob IN DATABASE {database.name} "
+        "SET search_path = far; ALTER TABLE feed ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY",
+        user="mynode",
+    )
+    database.undo(version, user="mynode")
+    database.run("ALTER TABLE feed DISABLE ROW LEVEL SECURITY")
+    assert database.rows() == before
+    assert database.run("TABLE audit ORDER BY 1") == [("ann in public",), ("ann in public",), ("bob in far",)]
+    with pytest.raises(psycopg.errors.InsufficientPrivilege, match="SET ROLE"):
+        database.run("DO FOR OWNER OF entry 'WITH gone AS (DELETE FROM tag) SELECT'")
+
+
+def test_a_condition_finds_only_names_that_no_other_role_can_plant(database):
+    database.run("CREATE FUNCTION is_first(int) RETURNS boolean RETURN $1 = 1")
+    version = database.mistake("DELETE FROM feed")
+    with pytest.raises(OperationRefusedError, match=r"is_first\(integer\) does not exist"):
+        database.undo(version, where="is_first(id)", user="mynode")
+    database.undo(version, where="is_first(id)")
+    assert database.run("SELECT id FROM feed ORDER BY 1") == [(1,), (2,)]
+
+
+def test_keys_of_citext_ignore_case(database):
+    database.run(
+        "CREATE EXTENSION citext; CREATE DOMAIN mail AS citext; CREATE TABLE person (mail mail PRIMARY KEY, n int)",
+        "CREATE TABLE login (mail citext REFERENCES person ON DELETE CASCADE)",
+        "INSERT INTO person VALUES ('Ada', 1); INSERT INTO login VALUES ('ADA')",
+    )
+    for mistake in ("DELETE FROM person", "UPDATE person SET mail = 'ada', n = 2"):
+        database.undo(database.mistake(mistake), "person", user="mynode")
+        assert database.run("SELECT p::text, l.mail::text FROM person p, login l") == [("(Ada,1)", "ADA")]
+
+
+def test_a_view_cannot_take_the_place_of_the_table_during_the_question(database, monkeypatch):
+    class Meanwhile:
+        def readline(self):
+            database.run("ALTER TABLE tag RENAME TO other; CREATE VIEW tag AS TABLE other")
+            return "y\n"
+
+    monkeypatch.setattr("sys.stdin", Meanwhile())
+    with pytest.raises(OperationRefusedError, match="no longer a table"):
+        database.undo(database.mistake("DELETE FROM tag"), "tag", user="mynode", is_confirmed=False)
+
+
 def give_properties(database):
     name = database.name
     database.run(
@@ -248,15 +302,23 @@ def test_a_database_comes_back_from_the_backup(database, tmp_path):
         return database.run(*statements, user="mynode", database="mynode")
 
     before, url = give_properties(database), f"file://{tmp_path}/backup"
-    as_superuser("CREATE ROLE gone LOGIN SUPERUSER")
+    as_superuser(
+        "CREATE ROLE above; CREATE ROLE gone LOGIN SUPERUSER PASSWORD 'x' IN ROLE pg_read_all_data, above ADMIN bob",
+        "ALTER ROLE gone SET work_mem = '1MB'; GRANT CREATE ON DATABASE mynode TO gone",
+    )
     database.run(
         "GRANT SELECT ON feed TO gone; CREATE MATERIALIZED VIEW pins AS TABLE pin",
         "ALTER TABLE pin ENABLE ROW LEVEL SECURITY, FORCE ROW LEVEL SECURITY; CREATE POLICY p ON pin USING (true)",
     )
     as_superuser(f"ALTER SYSTEM SET backup_url = '{url}'")
     eventually(lambda: trio.run(run_mynode, "backups", "verify", url)[0], 0)
-    as_superuser("ALTER SYSTEM RESET backup_url", f"DROP DATABASE {database.name}", "DROP ROLE gone")
+    as_superuser("ALTER SYSTEM RESET backup_url", f"DROP DATABASE {database.name}")
+    as_superuser("DROP OWNED BY gone; DROP ROLE gone, above")
     code, output = trio.run(run_mynode, "restore-database", database.name, database.node, "--from", url)
     assert code == 0, output
     assert (database.rows(), database.run(PROPERTIES)) == before
-    assert as_superuser("SELECT rolcanlogin, rolsuper FROM pg_roles WHERE rolname = 'gone'") == [(False, False)]
+    assert as_superuser(
+        "SELECT rolname, rolcanlogin, rolsuper, rolpassword, has_database_privilege(oid, 'mynode', 'CREATE'), "
+        "EXISTS (SELECT FROM pg_auth_members WHERE r.oid IN (roleid, member)), "
+        "r.oid IN (SELECT setrole FROM pg_db_role_setting) FROM pg_authid r WHERE rolname IN ('gone', 'above')"
+    ) == [("gone", False, False, None, False, False, False)]

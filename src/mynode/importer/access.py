@@ -7,7 +7,8 @@ from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
 from mynode.importer.dump import NAME, QUOTED, Dump, unquoted
-from mynode.importer.servers import Connection, column, is_mynode, say, value
+from mynode.importer.options import ImportOptions
+from mynode.importer.servers import Connection, column, first_settings, is_mynode, say, value
 from mynode.relation.roles import ALSO_SUPERUSER, SUPERUSER
 from mynode.sql.syntax.keywords import always_quoted, string_literal
 
@@ -77,10 +78,13 @@ class Roles:
     these by memberships. Roles that the target has already are left as they are.
 
     Invariant: unless there are `obstacles`, no object's owner and no new role has more rights than in the source.
+
+    Args:
+        with_rights: if false, only the named roles count, and new ones get no attribute, password or membership.
     """
 
-    def __init__(self, source: Connection, target: Connection, dump: Dump) -> None:
-        self._source, self._user = source, target.info.user
+    def __init__(self, source: Connection, target: Connection, dump: Dump, *, with_rights: bool) -> None:
+        self._source, self._user, self._with_rights = source, target.info.user, with_rights
         self._there, self._here = _ServerRoles(source), _ServerRoles(target)
         self._roles, oids = self._there.roles, self._there.oids
         statements = list(filter(_WITH_ROLES.match, (*dump.of_database, *dump.objects)))
@@ -88,7 +92,8 @@ class Roles:
         named = {source.info.user, *(unquoted(name) for each in lists for name in re.findall(NAME, each))}
         own = {oid for name, oid in oids.items() if not name.startswith("pg_")}
         needed = own.intersection((*map(oids.get, named), *column(source, _OF_LARGE_OBJECTS)))
-        pairs = [{link.above, link.member} for link in self._there.links]
+        self._links = self._there.links if with_rights else []
+        pairs = [{link.above, link.member} for link in self._links]
         while more := own.intersection(oid for pair in pairs if needed & pair for oid in pair) - needed:
             needed |= more
         owners = (oids.get(unquoted(found[1])) for found in map(_OWNER.fullmatch, statements) if found)
@@ -105,7 +110,7 @@ class Roles:
     def obstacles(self) -> list[str]:
         """Why the target's roles cannot take the places of the source's roles with the same names."""
         found = []
-        for oid in sorted(self._owners | {link.above for link in self._there.links if link.member in self._new}):
+        for oid in sorted(self._owners | {link.above for link in self._links if link.member in self._new}):
             rights, other = self._there.rights(oid), self._counterpart(oid)
             if other is not None and "SUPERUSER" not in rights and (gained := self._here.rights(other) - rights):
                 found.append(
@@ -126,6 +131,9 @@ class Roles:
 
     def statements(self) -> Iterator[str]:
         """CREATE ROLE and GRANT."""
+        if not self._with_rights:
+            yield from (f"CREATE ROLE {self._name(oid)}" for oid in self._new)
+            return
         may_read = value(self._source, "SELECT has_table_privilege('pg_catalog.pg_authid', 'SELECT')")
         passwords = dict[int, str | None](
             self._source.execute("SELECT oid, rolpassword FROM pg_authid").fetchall() if may_read else ()
@@ -152,7 +160,7 @@ class Roles:
         Where a superuser has granted one, or the grantor does not get that option, the grantor is 0: the target's
         superuser. A role has only one membership from it, which gets the options of all these.
         """
-        links = [link for link in self._there.links if link.above in self._new or link.member in self._new]
+        links = [link for link in self._links if link.above in self._new or link.member in self._new]
         by_admins = [
             link for link in links if link.grantor in self._roles and not self._roles[link.grantor]["rolsuper"]
         ]
@@ -182,21 +190,19 @@ class Roles:
         return always_quoted(self._roles[oid]["rolname"])
 
 
-def server_settings(source: Connection, target: Connection, database: str) -> list[str]:
+def server_settings(options: ImportOptions, source: Connection, database: str) -> list[str]:
     """ALTER DATABASE for what the source's server sets otherwise than the cluster, and for the isolation level.
 
     Of MyNode, only the defaults of ALTER SYSTEM count, because its built-in level depends on the kind of client.
-    Both connections must have their settings as they are.
     """
-    query = "SELECT name, pg_catalog.current_setting(name), source FROM pg_catalog.pg_settings WHERE context = 'user'"
-    here = {name: text for name, text, _ in target.execute(query)}
+    here = {name: text for name, text, _ in first_settings(options.conninfo(database))}
     if is_mynode(source):
         stored = source.execute("SELECT name, setting FROM pg_catalog.pg_file_settings")
         copied = [(name, text) for name, text in stored if name == _ISOLATION or here.get(name, text) != text]
     else:
         copied = [
             (name, text)
-            for name, text, origin in source.execute(query)
+            for name, text, origin in first_settings(options.source)
             if name == _ISOLATION or (origin in _OF_SERVER and here.get(name, text) != text)
         ]
     return [f"ALTER DATABASE {always_quoted(database)} {_set(name, text)}" for name, text in copied]

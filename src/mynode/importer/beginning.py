@@ -44,7 +44,7 @@ def begin(options: ImportOptions, database: str, source: Connection, cluster: Co
     """
     if not value(cluster, "SELECT rolsuper FROM pg_roles WHERE rolname = current_user"):
         raise OperationRefusedError("only a superuser of the cluster can import a database", hint="Use --user.")
-    dump = PgDump(options.source, source.info.server_version).schema(database)
+    dump = PgDump(options.source, source).schema(database)
     with ExitStack() as unless_loaded:
         refusals = [] if exists else create_database(cluster, dump, database)
         if not exists:
@@ -90,9 +90,9 @@ def _locale(connection: Connection) -> str:
 
 def _load(options: ImportOptions, dump: Dump, source: Connection, target: Connection, refusals: list[str]) -> None:
     database, name = value(target, "SELECT current_database()"), f"{SCHEMA}_{secrets.token_hex(4)}"
-    with connect(options.source, as_it_is=True) as there, connect(options.conninfo(database), as_it_is=True) as here:
-        settings = server_settings(there, here, database)
-    roles, tables, trial = Roles(source, target, dump), tables_of(source), Trial(target)
+    settings = server_settings(options, source, database)
+    roles = Roles(source, target, dump, with_rights=options.copies_rights)
+    tables, trial = tables_of(source), Trial(target)
     if obstacles := roles.obstacles():
         _refuse("The cluster's roles are in the way:", obstacles)
     with target.transaction():

@@ -18,6 +18,7 @@ from psycopg.conninfo import conninfo_to_dict, make_conninfo
 from mynode.base.errors import ConfigError, OperationRefusedError
 from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable
+from mynode.importer.servers import Connection, value
 from mynode.sql.syntax.keywords import always_quoted
 from mynode.sql.syntax.tokens import split_statements
 lazy from mynode.shell.script import ScriptCutter
@@ -53,11 +54,16 @@ class Dump(Frozen):
 
 
 class PgDump:
-    """A pg_dump that can read the source. Its methods raise `ConfigError` or `OperationRefusedError`."""
+    """A pg_dump that can read the source. Its methods raise `ConfigError` or `OperationRefusedError`.
 
-    def __init__(self, conninfo: str, source_version: int) -> None:
+    Args:
+        server: a connection of the same user to that server. pg_dump gets its role, whatever role is stored.
+    """
+
+    def __init__(self, conninfo: str, server: Connection) -> None:
         self._conninfo = conninfo
-        self._major = source_version // 10_000
+        self._major = server.info.server_version // 10_000
+        self._role = f"--role={value(server, 'SELECT current_user')}"
 
     def schema(self, database: str) -> Dump:
         """The schema, for a database with this name."""
@@ -78,7 +84,7 @@ class PgDump:
         options = conninfo_to_dict(self._conninfo)
         password = options.pop("password", None)  # Other users of the machine can read a command line.
         environment = os.environ | ({"PGPASSWORD": str(password)} if password else {})
-        command = [self._program(), *_ALWAYS, *arguments, f"--dbname={make_conninfo('', **options)}"]
+        command = [self._program(), *_ALWAYS, self._role, *arguments, f"--dbname={make_conninfo('', **options)}"]
         with (
             TemporaryFile() as errors,
             subprocess.Popen(command, stdout=subprocess.PIPE, stderr=errors, env=environment) as process,

@@ -31,7 +31,7 @@ from mynode.importer.servers import (
     message_of,
     say,
 )
-from mynode.importer.tables import common_tables
+from mynode.importer.tables import common_tables, names_of
 from mynode.importer.workload import check_workload, recorded_statements
 from mynode.relation.database_names import FIRST_NAME
 
@@ -41,9 +41,12 @@ _RETRY_S: Final = 0.5
 _WATCH_S: Final = 0.25
 
 
-def run_import(source: str, addresses: str, database: str | None, mode: Mode, *, skips_refused: bool) -> int:
+def run_import(
+    source: str, addresses: str, database: str | None, mode: Mode, *, skips_refused: bool, copies_rights: bool = True
+) -> int:
     """Returns the exit code. Raises `MyNodeError`."""
-    run = _Run(ImportOptions(checked_conninfo(source), parse_target(addresses), database, mode, skips_refused))
+    conninfo, target = checked_conninfo(source), parse_target(addresses)
+    run = _Run(ImportOptions(conninfo, target, database, mode, skips_refused, copies_rights))
     while True:
         try:
             with ExitStack() as connections:
@@ -160,7 +163,7 @@ class _Run:
 
         A migration on both sides may have added tables and columns, so they are looked up again.
         """
-        pg_dump, follows = PgDump(self._options.source, source.info.server_version), record.subscription is not None
+        pg_dump, follows = PgDump(self._options.source, source), record.subscription is not None
         begin_snapshot(source)
         all_tables = common_tables(source, target)
         followed = {table.name for table in record.tables if follows and table.is_logged}
@@ -177,6 +180,9 @@ class _Run:
         self.is_complete = True
         begin_snapshot(target)
         say(f'ready: the application can now use the database "{target.info.dbname}"')
+        replaced = {table.name for table in all_tables}.difference(names_of(target, "relkind IN ('r', 'p')"))
+        if replaced:
+            raise OperationRefusedError(f"{min(replaced)} is no longer a table, so the copy was not compared")
         found = [(table.name, rows.difference(source, target, table)) for table in all_tables]
         differences = [f"{name} differs: {how}" for name, how in found if how is not None]
         differences += schema_differences(self._options, record, source, target)

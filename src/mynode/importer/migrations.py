@@ -25,11 +25,11 @@ _SET_BY_THE_IMPORT: Final = " REPLICA IDENTITY FULL"
 def schema_differences(options: ImportOptions, record: Record, source: Connection, target: Connection) -> list[str]:
     """Lines that say how the two schemas differ; none if the source's has not changed. The record must be dropped."""
     scratch = f"{SCHEMA}_{secrets.token_hex(4)}"
-    there = PgDump(options.source, source.info.server_version).schema(scratch)
+    there = PgDump(options.source, source).schema(scratch)
     if there.digest == record.schema_digest:
         return []
     try:
-        here = PgDump(options.conninfo(target.info.dbname), target.info.server_version).schema(scratch)
+        here = PgDump(options.conninfo(target.info.dbname), target).schema(scratch)
     except ConfigError as error:
         return [f"{_CHANGED}, and the copy's cannot be compared with it: {error.message}"]
     (wanted, refused), (found, _) = (_as_restored(options, each, scratch) for each in (there, here))
@@ -48,7 +48,7 @@ def _as_restored(options: ImportOptions, dump: Dump, scratch: str) -> tuple[dict
                 trial = Trial(loaded)
                 trial.run(dump.objects)
                 trial.run_if_possible(trial.postponed)
-            objects = PgDump(options.conninfo(scratch), cluster.info.server_version).schema(scratch).objects
+            objects = PgDump(options.conninfo(scratch), cluster).schema(scratch).objects
         finally:
             cluster.execute(f"DROP DATABASE {scratch} WITH (FORCE)")
     return dict.fromkeys(each for each in objects if not each.endswith(_SET_BY_THE_IMPORT)), trial.left_out

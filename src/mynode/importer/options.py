@@ -13,13 +13,20 @@ type Mode = Literal["copy", "follow", "finish", "abort"]
 
 @dataclass(frozen=True, slots=True)
 class ImportOptions:
-    """What to do. `source` is a connection string; `database` is None for the source's name."""
+    """What to do.
+
+    Attributes:
+        source: a connection string.
+        database: None for the source's name.
+        copies_rights: whether new roles get their attributes, passwords and memberships, which hold in all databases.
+    """
 
     source: str = field(repr=False)
     target: Target
     database: str | None
     mode: Mode
     skips_refused: bool
+    copies_rights: bool
 
     @property
     def follows(self) -> bool:

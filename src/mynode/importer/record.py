@@ -7,10 +7,19 @@ from typing import Final
 
 import msgspec
 
+from mynode.base.errors import OperationRefusedError
 from mynode.base.frozen import Frozen
-from mynode.importer.servers import Connection, value
+from mynode.importer.servers import Connection, column, value
 
 SCHEMA: Final = "mynode_import"
+_IS_GENUINE: Final = f"""
+    SELECT bool_and(rolsuper) FROM pg_class JOIN pg_namespace n ON n.oid = relnamespace
+    JOIN pg_roles r ON r.oid IN (relowner, nspowner) WHERE nspname = '{SCHEMA}' AND relname = 'record'"""
+"""A record has statements that the superuser will run, so the database's owner must not be able to forge one."""
+_GRANTEES: Final = f"""
+    SELECT DISTINCT CASE grantee WHEN 0 THEN 'PUBLIC' ELSE grantee::regrole::text END FROM pg_class, aclexplode(relacl)
+    WHERE oid = '{SCHEMA}.record'::regclass AND grantee <> relowner"""
+"""The source's default privileges apply to the record too."""
 
 
 class SourceTable(Frozen):
@@ -63,9 +72,11 @@ class Record(Frozen):
 
 
 def read_record(target: Connection) -> Record | None:
-    """The record, if the database has one."""
-    if value(target, f"SELECT to_regclass('{SCHEMA}.record')") is None:
+    """The record, if the database has one. Raises `OperationRefusedError`."""
+    if (is_genuine := value(target, _IS_GENUINE)) is None:
         return None
+    if not is_genuine:
+        raise OperationRefusedError(f'the schema "{SCHEMA}" was not created by an import', hint="Drop or rename it.")
     return msgspec.json.decode(value(target, f"SELECT json FROM {SCHEMA}.record"), type=Record)
 
 
@@ -73,6 +84,8 @@ def create_record(target: Connection, record: Record) -> None:
     """Store the first record."""
     target.execute(f"CREATE SCHEMA {SCHEMA}")
     target.execute(f"CREATE TABLE {SCHEMA}.record (json text NOT NULL)")
+    for grantee in column(target, _GRANTEES):
+        target.execute(f"REVOKE ALL ON {SCHEMA}.record FROM {grantee}")
     target.execute(f"INSERT INTO {SCHEMA}.record VALUES (%s)", (msgspec.json.encode(record).decode(),))
 
 

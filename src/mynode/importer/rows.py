@@ -14,7 +14,7 @@ from mynode.base.frozen import replace
 from mynode.cluster.admin.progress import Progress
 from mynode.importer.dump import PgDump
 from mynode.importer.record import SCHEMA, Record, SourceTable, read_record, write_record
-from mynode.importer.servers import Connection, column, say, value
+from mynode.importer.servers import Connection, begin_snapshot, column, for_code_of, hold_table, say, value
 from mynode.importer.tables import names_of
 from mynode.sql.syntax.keywords import string_literal
 
@@ -46,17 +46,19 @@ def copy_tables(source: Connection, target: Connection, tables: Sequence[SourceT
     """
     for number, table in enumerate(tables, 1):
         what = f"table {number} of {len(tables)}, {table.name}:"
-        has_rows = column(target, f"SELECT 1 FROM {table.name} LIMIT 1")
-        if has_rows and difference(source, target, table) is None:
-            say(f"{what} was copied before")
-            continue
-        progress, listed = Progress(f"{what} copied"), f" ({', '.join(table.columns)})" * bool(table.columns)
         with target.transaction():
+            hold_table(target, table.name)
+            has_rows = column(target, f"SELECT 1 FROM {table.name} LIMIT 1")
+            if has_rows and difference(source, target, table) is None:
+                say(f"{what} was copied before")
+                continue
+            progress, listed = Progress(f"{what} copied"), f" ({', '.join(table.columns)})" * bool(table.columns)
             target.execute("SET LOCAL session_replication_role = replica")
             if has_rows:
                 for each in table.partitions or (table,):
                     _delete_rows(target, each)
-            with target.cursor().copy(f"COPY {table.name}{listed} FROM STDIN (AS_OWNER)") as copy:
+            statement = f"COPY {table.name}{listed} FROM STDIN (AS_OWNER)"
+            with for_code_of(target, table.name), target.cursor().copy(statement) as copy:
                 for lines in batched(_lines(source, table), 64, strict=False):
                     copy.write(data := b"".join(lines))
                     progress.add(len(lines), len(data))
@@ -66,6 +68,7 @@ def copy_tables(source: Connection, target: Connection, tables: Sequence[SourceT
 
 def _delete_rows(target: Connection, table: SourceTable) -> None:
     """Without the triggers that fire even in a replica."""
+    hold_table(target, table.name)
     triggers = target.execute(
         "SELECT quote_ident(tgname), CASE tgenabled WHEN 'A' THEN 'ALWAYS' ELSE 'REPLICA' END FROM pg_trigger "
         "WHERE tgrelid = to_regclass(%s) AND tgenabled IN ('A', 'R')",
@@ -95,9 +98,7 @@ def refresh_views(source: Connection, target: Connection, *, again: bool) -> Non
     for name in names_of(target, "relkind = 'm'"):  # The dump has created them in a good order.
         if name in filled and (again or name not in was_filled):
             say(f"refreshing {name}")
-            with target.transaction():
-                target.execute("SET LOCAL search_path = DEFAULT")
-                target.execute("SET LOCAL row_security = on")  # The query runs as the view's owner, under its policies.
+            with target.transaction(), for_code_of(target, name):
                 target.execute(f"REFRESH MATERIALIZED VIEW {name}")
     for name in names_of(source, "relkind = 'm' AND NOT relispopulated"):
         if name in was_filled:
@@ -106,12 +107,16 @@ def refresh_views(source: Connection, target: Connection, *, again: bool) -> Non
 
 def copy_sequences(source: Connection, target: Connection) -> None:
     """Let each sequence go on where the source's is."""
+    begin_snapshot(target)  # In it, no view can take the name of a sequence.
     names = sorted(set(names_of(source, "relkind = 'S'")) & set(names_of(target, "relkind = 'S'")))
+    changed: list[tuple[str, int, bool]] = []
     for some in batched(names, _SEQUENCES_AT_ONCE, strict=False):
         query = " UNION ALL ".join(f"SELECT {string_literal(name)}, last_value, is_called FROM {name}" for name in some)
-        if changed := set(source.execute(query)) - set(target.execute(query)):
-            calls = (f"setval({string_literal(name)}, '{last}', {is_called})" for name, last, is_called in changed)
-            target.execute(f"SELECT {', '.join(calls)}")
+        changed += set(source.execute(query)) - set(target.execute(query))
+    target.execute("COMMIT")
+    for states in batched(changed, _SEQUENCES_AT_ONCE, strict=False):
+        calls = (f"setval({string_literal(name)}, '{last}', {is_called})" for name, last, is_called in states)
+        target.execute(f"SELECT {', '.join(calls)}")
 
 
 def copy_large_objects(source: Connection, target: Connection, pg_dump: PgDump) -> None:

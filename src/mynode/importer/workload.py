@@ -17,8 +17,9 @@ from typing import Final, NamedTuple
 import psycopg
 from psycopg.conninfo import make_conninfo
 
+from mynode.base.own_settings import OWN_SETTINGS
 from mynode.importer.options import ImportOptions
-from mynode.importer.servers import Connection, connect, is_passing, message_of, say, value
+from mynode.importer.servers import Connection, connect, is_passing, message_of, say, stored_path, value
 from mynode.importer.trial import NOT_UNDERSTOOD, describe
 from mynode.relation.roles import ALSO_SUPERUSER, SUPERUSER
 from mynode.sql.syntax.keywords import always_quoted
@@ -32,11 +33,6 @@ _STATEMENTS: Final = """
     SELECT rolname, CASE WHEN queryid IS NOT NULL THEN query END, sum(calls)::bigint, count(*)
     FROM {} JOIN pg_roles r ON r.oid = userid JOIN pg_database d ON d.oid = dbid
     WHERE datname = %s AND toplevel GROUP BY 1, 2 ORDER BY 1"""
-_SEARCH_PATH: Final = """
-    SELECT substr(entry, length('search_path=') + 1) FROM pg_db_role_setting, unnest(setconfig) AS entry
-    WHERE entry LIKE 'search\\_path=%%' AND setrole IN (0, to_regrole(%s)::oid)
-        AND setdatabase IN (0, (SELECT oid FROM pg_database WHERE datname = current_database()))
-    ORDER BY setrole = 0, setdatabase = 0"""
 _USUAL_PATH: Final = '"$user", public'
 _UNTYPED: Final = "42P18"
 
@@ -108,13 +104,14 @@ def _read(connection: Connection, view: str, database: str) -> list[Recorded]:
 def _act_as(role: str, source: Connection, target: Connection) -> bool:
     """Give both the role's search path, and the target its rights. The source's user may be unable to take them."""
     for each in (source, target):
-        each.execute("RESET ROLE; SET search_path = ''")
+        each.execute(f"SET search_path = {OWN_SETTINGS['search_path']}")
+    target.execute("SET ROLE NONE")
     name = counterpart = always_quoted(role)
     if value(target, "SELECT to_regrole(%s)", name) is None:
         if role != ALSO_SUPERUSER or not value(source, "SELECT rolsuper FROM pg_roles WHERE rolname = %s", role):
             return False
         counterpart = SUPERUSER
-    path = value(target, _SEARCH_PATH, counterpart) or _USUAL_PATH
+    path = stored_path(target, counterpart) or _USUAL_PATH
     target.execute(f"SET ROLE {counterpart}")
     for each, text in ((source, path.replace('"$user"', name)), (target, path)):
         each.execute("SELECT pg_catalog.set_config('search_path', %s, false)", (text,))

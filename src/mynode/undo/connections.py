@@ -15,10 +15,10 @@ from mynode.importer.servers import Connection, connect, conninfo_of, message_of
 
 @contextmanager
 def connected(addresses: str, database: str, command: str) -> Iterator[Connection]:
-    """A connection with the settings of an application. The driver's errors leave the block as `MyNodeError`."""
+    """A connection to a database of the cluster. The driver's errors leave the block as `MyNodeError`."""
     conninfo = make_conninfo(conninfo_of(parse_target(addresses), database), application_name=f"mynode {command}")
     try:
-        with closing(connect(conninfo, as_it_is=True)) as connection:
+        with closing(connect(conninfo)) as connection:
             yield connection
     except psycopg.Error as error:
         kind = ConnectionFailedError if error.sqlstate is None else OperationRefusedError

@@ -39,10 +39,8 @@ from mynode.sql.syntax.keywords import always_quoted, string_literal
 from mynode.storage.data_directory import UNFINISHED
 from mynode.undo.connections import connected
 
-_ROLES: Final = "SELECT rolname FROM pg_roles"
 _DATABASES: Final = "SELECT datname FROM pg_database"
 _RENAME: Final = "ALTER DATABASE {} RENAME TO {}"
-_NO_RIGHTS: Final = "NOLOGIN NOSUPERUSER NOCREATEDB NOCREATEROLE NOREPLICATION NOBYPASSRLS PASSWORD NULL"
 
 
 class Restore(NamedTuple):
@@ -107,7 +105,6 @@ def _drop(opened: Callable[[], AbstractContextManager[Connection]], name: str) -
 
 def _from_history(cluster: Connection, source: str, at: str, draft: str) -> None:
     when = at if at.isascii() and at.isdigit() else string_literal(at)
-    cluster.execute("SET timezone = 'UTC'")
     cluster.add_notice_handler(handler := lambda notice: say(f"note: {notice.message_primary}"))
     cluster.execute(
         f"CREATE DATABASE {draft} TEMPLATE {always_quoted(source)} AS OF SYSTEM TIME {when} PROPERTIES true"
@@ -120,7 +117,6 @@ def _from_backup(cluster: Connection, addresses: str, options: Restore, archive:
     if not column(cluster, "SELECT 1 FROM pg_roles WHERE rolname = current_user AND rolsuper"):
         raise OperationRefusedError("only a superuser can restore a database from the backup", hint="Use --user.")
     moment = find_moment(existing_manifest(archive), None if options.at is None else time_ms_of(options.at))
-    roles = column(cluster, _ROLES)
     with TemporaryDirectory(prefix="mynode-restore-") as scratch:
         directory = Path(scratch) / "cluster"
 
@@ -134,10 +130,8 @@ def _from_backup(cluster: Connection, addresses: str, options: Restore, archive:
         with _serving(directory / f"node-{IDENTITY.node_id}") as url, closing(connect(url)) as restored:
             if options.source not in column(restored, _DATABASES):
                 raise OperationRefusedError(f'the backup has no database "{options.source}" at that time')
-            for dropped in sorted(set(column(restored, _ROLES)).difference(roles)):
-                restored.execute(f"ALTER ROLE {always_quoted(dropped)} {_NO_RIGHTS}")
             source = make_conninfo(url, dbname=options.source)
-            if run_import(source, addresses, draft, "copy", skips_refused=False) != EXIT_DONE:
+            if run_import(source, addresses, draft, "copy", skips_refused=False, copies_rights=False) != EXIT_DONE:
                 raise OperationRefusedError("the copy differs from the backup, so nothing was restored")
 
 

@@ -15,26 +15,54 @@ from collections.abc import Iterator, Sequence
 from typing import Final, NamedTuple
 
 from mynode.base.errors import OperationRefusedError
-from mynode.importer.servers import Connection, value
+from mynode.base.own_settings import EQUALS, OWN_SETTINGS
+from mynode.importer.servers import Connection, hold_table, value, with_path
 from mynode.sql.syntax.keywords import always_quoted
 
 _SHOWN_ROWS: Final = 20
 _SHOWN_CHARS: Final = 60
+_CITEXT: Final = "citext/b"
 _NAME: Final = "SELECT format('%%s.%%I', relnamespace::regnamespace, relname) FROM pg_class WHERE oid = %s"
 _COLUMNS: Final = """SELECT attname, attgenerated <> '',
         CASE WHEN (SELECT typcategory FROM pg_type WHERE oid = atttypid) = 'N'
             THEN pg_get_serial_sequence(attrelid::regclass::text, attname) END,
-        EXISTS (SELECT FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey))
+        EXISTS (SELECT FROM pg_constraint WHERE conrelid = attrelid AND contype = 'p' AND attnum = ANY (conkey)),
+        (WITH RECURSIVE chain (id) AS (SELECT atttypid UNION SELECT typbasetype FROM pg_type JOIN chain ON oid = id)
+            SELECT CASE WHEN typnamespace <> 'pg_catalog'::regnamespace THEN typname::text || '/' || typtype::text END
+            FROM pg_type JOIN chain ON oid = id WHERE typtype <> 'd')
     FROM pg_attribute WHERE attrelid = %s AND attnum > 0 AND NOT attisdropped ORDER BY attnum"""
 
 type _Image = Sequence[str | None]
 
 
+class Condition(NamedTuple):
+    """A condition on the old rows, and the search path for its names."""
+
+    text: str
+    path: str = OWN_SETTINGS["search_path"]
+
+
 class _Column(NamedTuple):
+    """`user_type` is the name and the `typtype` of its type, without domains; None if that is built in."""
+
     name: str
     is_generated: bool
     sequence: str | None
     is_key: bool
+    user_type: str | None
+
+    def as_text(self, value: str) -> str:
+        """The owner of a type can define its casts, but not its output."""
+        if self.user_type is None:
+            return f"{value}::pg_catalog.text"
+        return f"CASE WHEN pg_catalog.num_nonnulls({value})::boolean THEN pg_catalog.concat({value}) END"
+
+    def equality(self, value: str, other: _Column, other_value: str) -> str:
+        """The condition that a value of this column equals one of the other, without a user's operators and casts."""
+        if self.user_type is None and other.user_type is None:
+            return f"{value} {EQUALS} {other_value}"
+        texts = self.as_text(value), other.as_text(other_value)
+        return f" {EQUALS} ".join(f"pg_catalog.lower({each})" if other.user_type == _CITEXT else each for each in texts)
 
 
 class LostRows:
@@ -44,17 +72,27 @@ class LostRows:
         has_updates: whether the version has updated any row of the table.
     """
 
-    def __init__(self, connection: Connection, oid: int, version: int, condition: str, *, has_updates: bool) -> None:
+    def __init__(
+        self, connection: Connection, oid: int, version: int, condition: Condition, *, has_updates: bool
+    ) -> None:
         self._connection, self._has_updates, self._stash = connection, has_updates, f"pg_temp.mynode_undo_{oid}"
+        self._oid = oid
         self.name: str = value(connection, _NAME, oid)
         self._columns = list(map(_Column._make, connection.execute(_COLUMNS, (oid,))))
         self._key = [at for at, column in enumerate(self._columns) if column.is_key]
         for then in (version - 1, version):
             self._check_definition(oid, then)
-        connection.execute(
-            f"CREATE TABLE {self._stash} AS SELECT s.*, t.image AS after FROM {self._rows(version - 1, condition)} s "
-            f"LEFT JOIN {self._rows(version)} t ON {self._is_same_row()} WHERE t.image IS DISTINCT FROM s.image"
-        )
+        with connection.transaction(), with_path(connection, condition.path):
+            connection.execute(
+                f"CREATE TABLE {self._stash} AS SELECT s.*, t.image AS after "
+                f"FROM {self._rows(version - 1, condition.text)} s LEFT JOIN {self._rows(version)} t "
+                f"ON {self._is_same_row()} WHERE (t.image {EQUALS} s.image) IS NOT TRUE"
+            )
+
+    def hold(self) -> None:
+        """Keep the table under its name until the transaction ends. Raises `OperationRefusedError`."""
+        if hold_table(self._connection, self.name) != self._oid:
+            raise OperationRefusedError(f"{self.name} has been replaced by another table")
 
     def _check_definition(self, oid: int, version: int) -> None:
         def columns(clause: str) -> list[tuple[bytes | None, int, int]]:
@@ -65,7 +103,10 @@ class LostRows:
 
         then = f"AS OF SYSTEM TIME {version}"
         found = value(self._connection, f"SELECT to_regclass(%s)::oid FROM (SELECT) AS one {then}", self.name)
-        if found != oid or columns(then) != columns(""):
+        with self._connection.transaction():
+            self.hold()
+            today = columns("")
+        if found != oid or columns(then) != today:
             raise OperationRefusedError(
                 f"the name or the columns of {self.name} have changed since version {version}",
                 hint="Repair it with FOR SYSTEM_TIME in SQL, or use `mynode restore-database`.",
@@ -74,8 +115,9 @@ class LostRows:
     def _rows(self, version: int | None, condition: str = "false") -> str:
         """The table at a version or now, with all columns of the temporary table but `after`."""
         names = [f"c{at}" for at in range(len(self._columns))]
-        image = f"ARRAY[{', '.join(f'{name}::text COLLATE "C"' for name in names)}]"
-        number = "0" if self._key else f"row_number() OVER (PARTITION BY {image})"
+        texts = (f'{column.as_text(f"c{at}")} COLLATE pg_catalog."C"' for at, column in enumerate(self._columns))
+        image = f"ARRAY[{', '.join(texts)}]"
+        number = "0" if self._key else f"pg_catalog.row_number() OVER (PARTITION BY {image})"
         table = self.name if version is None else f"{self.name} FOR SYSTEM_TIME AS OF {version}"
         return (
             f"(SELECT *, {image} AS image, {number} AS n "
@@ -83,7 +125,16 @@ class LostRows:
         )
 
     def _is_same_row(self) -> str:
-        return " AND ".join(f"s.{name} = t.{name}" for name in [f"c{at}" for at in self._key] or ("image", "n"))
+        if not self._key:
+            return f"s.image {EQUALS} t.image AND s.n {EQUALS} t.n"
+        return self._refers("s", self._key, self, "t", self._key)
+
+    def _refers(self, row: str, own: Sequence[int], parent: LostRows, other_row: str, others: Sequence[int]) -> str:
+        """The condition that these columns of a row have the values of those of a row of the parent."""
+        return " AND ".join(
+            self._columns[mine].equality(f"{row}.c{mine}", parent._columns[other], f"{other_row}.c{other}")
+            for mine, other in zip(own, others, strict=True)
+        )
 
     def _count(self, condition: str = "true") -> int:
         return int(value(self._connection, f"SELECT count(*) FROM {self._stash} WHERE is_chosen AND {condition}"))
@@ -99,7 +150,7 @@ class LostRows:
     def choose_cascade(self, columns: Sequence[str], parent: LostRows, referenced: Sequence[str]) -> int:
         """Choose the rows whose foreign key pointed to a value that a chosen row has lost. Returns how many are new."""
         own, others = self._ordinals(columns), parent._ordinals(referenced)
-        refers = " AND ".join(f"s.c{mine} = p.c{other}" for mine, other in zip(own, others, strict=True))
+        refers = self._refers("s", own, parent, "p", others)
         is_lost = " OR ".join(_differs(at, "p.") for at in others)
         return self._connection.execute(
             f"UPDATE {self._stash} s SET is_chosen = true WHERE NOT s.is_chosen "
@@ -113,8 +164,8 @@ class LostRows:
         """
         if not parent._key:
             return
-        pairs = list(zip(self._ordinals(columns), parent._ordinals(referenced), strict=True))
-        had, has = (" AND ".join(f"r.c{mine} = {row}.c{other}" for mine, other in pairs) for row in "st")
+        own, others = self._ordinals(columns), parent._ordinals(referenced)
+        had, has = (self._refers("r", own, parent, row, others) for row in "st")
         image = value(
             self._connection,
             f"SELECT r.image FROM {parent._stash} s JOIN {parent._rows(None)} t ON {parent._is_same_row()} "
@@ -139,7 +190,10 @@ class LostRows:
             )
 
     def _is_to_update(self) -> str:
-        key = " AND ".join(f"t.{always_quoted(self._columns[at].name)} = s.c{at}" for at in self._key)
+        columns = {at: self._columns[at] for at in self._key}
+        key = " AND ".join(
+            each.equality(f"t.{always_quoted(each.name)}", each, f"s.c{at}") for at, each in columns.items()
+        )
         return f"s.is_chosen AND s.after IS NOT NULL AND {key}"
 
     def check(self) -> None:

@@ -65,13 +65,13 @@ def copied_rows(values: Sequence[Expression], *, one_by_one: bool) -> Batches:
     return each if one_by_one else lambda context: iter([compute_all(context.kept[COPIED], context)])
 
 
-def as_table_owner(table: Table, context: ExecutionContext) -> AbstractContextManager[None]:
-    """A block for the option AS_OWNER. Raises `InsufficientPrivilegeError` unless the role could SET ROLE."""
+def as_table_owner(table: Table, context: ExecutionContext, *, is_action: bool = False) -> AbstractContextManager[None]:
+    """`as_owner`, at a client's request. Raises `InsufficientPrivilegeError` unless the role could SET ROLE."""
     catalog = context.unrecorded_catalog()
     owner = role_with(catalog.roles, table.owner) or unreachable("a table has an owner")
     if not is_member(catalog, current_role(catalog), owner, by_set_role=True):
         raise InsufficientPrivilegeError(f'must be able to SET ROLE "{owner.name}"')
-    return as_owner(table, context)
+    return as_owner(table, context, is_action=is_action)
 
 
 def naming_rows(execute: Execute) -> Execute:

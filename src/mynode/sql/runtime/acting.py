@@ -5,6 +5,7 @@
 | a SECURITY DEFINER routine                          | its owner                 | no         |
 | the query of a materialized view; other maintenance | the table's owner         | yes        |
 | a COPY with the option AS_OWNER                     | the table's owner         | yes        |
+| DO FOR OWNER, with which `mynode undo` writes       | the table's owner         | yes        |
 | the action of a foreign key, with all its triggers  | the referring one's owner | yes        |
 | an AFTER trigger, also a deferred one               | the role that queued it   | as it was  |
 

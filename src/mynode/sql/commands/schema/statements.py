@@ -24,6 +24,7 @@ lazy from mynode.sql.commands import statistics as command_statistics
 lazy from mynode.sql.commands import verbs
 lazy from mynode.sql.commands.ddl import (
     extension_statements,
+    for_owner,
     materialized_views,
     policy_statements,
     publication_statements,
@@ -89,6 +90,8 @@ class Planner(DataPlanner):
                 return plan.Notify(channel, payload)
             case ast.Call(procedure):
                 return routine_statements.plan_call(procedure, self._tables, self._parameters)
+            case ast.Do(owner_of=ast.TableName() as table):
+                return for_owner.plan_statement(table, statement.body)
             case ast.Do():
                 return routine_statements.plan_do(statement)
             case ast.FillSchema():

@@ -54,10 +54,11 @@ class CreateRoutine(Tagged):
 
 
 class Do(Frozen):
-    """`DO body [LANGUAGE language]`."""
+    """`DO body [LANGUAGE language]`, or `DO FOR OWNER OF table body`, whose body is one statement."""
 
     language: str
     body: str
+    owner_of: TableName | None = None
 
 
 class CreateTrigger(Tagged):

@@ -42,8 +42,12 @@ def _phrase(cursor: Cursor, phrase: str) -> None:
 
 
 def parse_do(cursor: Cursor) -> ast.Do:
-    """`DO [LANGUAGE name] 'body' [LANGUAGE name]`."""
+    """`DO [LANGUAGE name] 'body' [LANGUAGE name]`, or `DO FOR OWNER OF table 'statement'`."""
     cursor.advance()
+    if cursor.symbol == "FOR":
+        _phrase(cursor, "for owner of")
+        table = parse_table(cursor)
+        return ast.Do("sql", cursor.expect(STRING).value, table)
     language = _language(cursor) if cursor.accept_word("LANGUAGE") else None
     body = cursor.expect(STRING).value
     if language is None and cursor.accept_word("LANGUAGE"):
