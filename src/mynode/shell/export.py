@@ -3,8 +3,8 @@
 Everything is as of one version: the schema is read in one transaction, and the rows with AS OF SYSTEM TIME.
 
 The SQL creates schemas, sequences, types, routines and tables first, then fills the tables, and adds indexes, foreign
-keys, views and triggers at the end. So the order of the rows does not matter, each index is built only once, and
-loading fires no trigger.
+keys, views, triggers, owners and privileges at the end. So the order of the rows does not matter, each index is built
+only once, and loading fires no trigger.
 """
 
 from __future__ import annotations
@@ -26,8 +26,10 @@ from mynode.base.errors import ConfigError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
 from mynode.base.limits import KIB, MIB
+from mynode.base.own_settings import STAY_SUPERUSER
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.limit import Limit
+from mynode.client.own_sessions import own_session
 from mynode.client.parameters import checked
 from mynode.client.session import Session
 from mynode.cluster.admin.progress import Progress
@@ -35,6 +37,7 @@ from mynode.observability.logging import log_warnings_only
 from mynode.session.api import ColumnInfo, Row, Value
 from mynode.shell.contact import answering_nodes
 from mynode.shell.copying import RowWriter, copy_statement
+from mynode.shell.export_access import BEGINS_CLOSED, IN_EXTENSION, IS_EXPORTED_ROUTINE, access_statements
 from mynode.shell.spreadsheets import Formulas
 from mynode.sql.syntax import ast
 from mynode.trio import connect
@@ -45,27 +48,15 @@ _FIRST_PIECE_BYTES: Final = 8 * KIB
 _PIECE_BYTES: Final = 256 * KIB
 _CONTACT_S: Final = 10.0
 _TIMEOUT_S: Final = 24 * 3600.0
-_SETTINGS: Final = (
-    "search_path = ''",
-    "timezone = 'UTC'",
-    "datestyle = iso",
-    "intervalstyle = postgres",
-    "extra_float_digits = 1",
-    "statement_timeout = 0",
-    "row_security = off",
-)
-"""Stored defaults must not change the text of the schema, or end the export. Policies must not leave rows out.
-Without a search path, nobody's functions replace the built-in ones, and all other names are printed with their schema.
-"""
+_SETTINGS: Final = {"default_transaction_isolation": "serializable", "idle_in_transaction_session_timeout": "0"}
 _NO_PATH: Final = "SET search_path = ''"
 _USUAL_PATH: Final = "SET search_path = public"
 """For COPY and REFRESH. They have no names to look up, but the bodies of the functions that they call may have."""
 
-_IN_EXTENSION: Final = "(SELECT objid FROM pg_depend WHERE deptype = 'e')"
 _RELATIONS: Final = f"""SELECT c.oid::text, c.oid::regclass::text, relkind FROM pg_class AS c
     JOIN pg_namespace AS n ON n.oid = relnamespace
     WHERE relkind IN ('r', 'p', 'v', 'm', 'S') AND relpersistence <> 't'
-        AND nspname NOT IN ('pg_catalog', 'information_schema') AND c.oid NOT IN {_IN_EXTENSION} ORDER BY c.oid"""
+        AND nspname NOT IN ('pg_catalog', 'information_schema') AND c.oid NOT IN {IN_EXTENSION} ORDER BY c.oid"""
 _OF_EXTENSIONS: Final = """SELECT c.oid::text, c.oid::regclass::text, relkind
     FROM pg_extension JOIN pg_class AS c ON c.oid = ANY (extconfig) ORDER BY c.oid"""
 """The tables and sequences that extensions create, but users fill."""
@@ -101,7 +92,7 @@ _INDEX_PARTITIONS: Final = """SELECT indrelid::text,
     FROM pg_inherits JOIN pg_index ON indexrelid = inhrelid
     WHERE NOT EXISTS (SELECT 1 FROM pg_constraint WHERE conindid = inhparent AND contype <> 'f') ORDER BY inhrelid"""
 _SCHEMAS: Final = f"""SELECT format('CREATE SCHEMA %I', nspname) FROM pg_namespace
-    WHERE nspname !~ '^pg_' AND nspname NOT IN ('public', 'information_schema') AND oid NOT IN {_IN_EXTENSION}
+    WHERE nspname !~ '^pg_' AND nspname NOT IN ('public', 'information_schema') AND oid NOT IN {IN_EXTENSION}
     ORDER BY 1"""
 _ADDITIONS: Final = (
     """SELECT format('CREATE EXTENSION IF NOT EXISTS %I SCHEMA %s', extname, extnamespace::regnamespace)
@@ -109,7 +100,7 @@ _ADDITIONS: Final = (
     f"""SELECT format('CREATE TEXT SEARCH DICTIONARY %s (TEMPLATE = %s.%I%s)', d.oid::regdictionary,
         tmplnamespace::regnamespace, tmplname, ', ' || dictinitoption)
     FROM pg_ts_dict AS d JOIN pg_ts_template AS t ON t.oid = dicttemplate
-    WHERE dictnamespace <> 'pg_catalog'::regnamespace AND d.oid NOT IN {_IN_EXTENSION} ORDER BY d.oid""",
+    WHERE dictnamespace <> 'pg_catalog'::regnamespace AND d.oid NOT IN {IN_EXTENSION} ORDER BY d.oid""",
     """SELECT format('CREATE TEXT SEARCH CONFIGURATION %s (PARSER = "default")', oid::regconfig)
     FROM pg_ts_config WHERE cfgnamespace <> 'pg_catalog'::regnamespace ORDER BY oid""",
     """SELECT format('ALTER TEXT SEARCH CONFIGURATION %s ADD MAPPING FOR %I WITH %s', mapcfg::regconfig, alias,
@@ -153,11 +144,10 @@ _COMPOSITES: Final = f"""SELECT t.oid::text, format('CREATE TYPE %s AS (%s)', t.
     FROM pg_type AS t JOIN pg_class AS c ON c.oid = typrelid
     WHERE relkind = 'c' AND relpersistence <> 't' ORDER BY t.oid"""
 _ROUTINES: Final = f"""SELECT p.oid::text, rtrim(pg_get_functiondef(p.oid), chr(10))
-        || CASE WHEN proacl IS NULL OR ',' || array_to_string(proacl, ',') LIKE '%,=X%' THEN '' ELSE
-            format(';%sREVOKE ALL ON ROUTINE %s FROM PUBLIC', chr(10), p.oid::regprocedure) END
+        || CASE WHEN {BEGINS_CLOSED}
+            THEN format(';%sREVOKE ALL ON ROUTINE %s FROM PUBLIC', chr(10), p.oid::regprocedure) ELSE '' END
     FROM pg_proc AS p JOIN pg_namespace AS n ON n.oid = pronamespace
-    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND p.oid NOT IN {_IN_EXTENSION}
-        AND (prolang <> 12 OR prokind = 'a') ORDER BY p.oid"""
+    WHERE nspname !~ '^pg_' AND nspname <> 'information_schema' AND {IS_EXPORTED_ROUTINE} ORDER BY p.oid"""
 _BOUND_BODIES: Final = "SELECT oid::text, pg_get_function_sqlbody(oid) FROM pg_proc WHERE prosqlbody IS NOT NULL"
 _TRIGGERS: Final = """SELECT tgrelid::text, pg_get_triggerdef(oid) || CASE WHEN tgenabled = 'O' THEN '' ELSE
         format(';%sALTER TABLE %s %s TRIGGER %I', chr(10), tgrelid::regclass,
@@ -189,6 +179,14 @@ _POLICIES: Final = """SELECT format('%I.%I', schemaname, tablename)::regclass::o
 _ROW_SECURITY: Final = """SELECT oid::text, format('ALTER TABLE %s %s ROW LEVEL SECURITY', oid::regclass, word)
     FROM pg_class, (VALUES ('ENABLE'), ('FORCE')) AS words (word)
     WHERE CASE word WHEN 'ENABLE' THEN relrowsecurity ELSE relforcerowsecurity END ORDER BY 2"""
+_COMMENTS: Final = f"""SELECT format('COMMENT ON %s %s IS %L',
+        upper(regexp_replace(type, '.* (column|constraint)', '\\1')),
+        CASE type WHEN 'domain constraint' THEN regexp_replace(identity, '^(("[^"]*")+|\\S+) on ', '\\1 ON DOMAIN ')
+            ELSE identity END, description)
+    FROM (SELECT * FROM pg_description WHERE objoid >= 16384 AND objoid NOT IN {IN_EXTENSION}
+        AND classoid::regclass::text !~ 'largeobject|statistic|publication|subscription|extension' OFFSET 0
+    ) AS exported, pg_identify_object(classoid, objoid, objsubid)
+    WHERE identity !~ '(^| on )pg_temp' ORDER BY 1"""
 _SEQUENCES: Final = """SELECT seqrelid::text, format_type(seqtypid, NULL),
         format('START %s INCREMENT %s MINVALUE %s MAXVALUE %s%s', seqstart, seqincrement, seqmin, seqmax,
             CASE WHEN seqcycle THEN ' CYCLE' END),
@@ -276,10 +274,9 @@ def export(
 
 
 async def _export(target: str, database: str, path: Path | None, kind: str, formulas: Formulas) -> None:
-    async with connect(target, database=database) as client, client.session() as session:
+    async with connect(target) as client, own_session(client, database, _SETTINGS) as session:
         await answering_nodes(client, _CONTACT_S)
-        for setting in _SETTINGS:
-            await session.execute(f"SET {setting}")
+        await session.execute(STAY_SUPERUSER)
         schema = await _read_schema(session)
         progress = Progress("exported")
         if kind == "csv" and path is not None:
@@ -431,6 +428,7 @@ async def _read_schema(session: Session) -> _Schema:
         triggers = [create for oid, create in await texts(_TRIGGERS) if oid in names]
         last_queries = (_VIEW_DEFAULTS, _POLICIES, _ROW_SECURITY)
         triggers += [create for query in last_queries for oid, create in await texts(query) if oid in names]
+        comments, access = [row[0] for row in await texts(_COMMENTS)], await access_statements(texts)
         needed: defaultdict[str, list[str]] = defaultdict(list)
         for oid, other in await texts(_NEEDED):
             needed[oid].append(other)
@@ -466,10 +464,11 @@ async def _read_schema(session: Session) -> _Schema:
         tables.append(_Table(name, [row[1] for row in columns if row[0] == oid], "", []))
     after += _in_order(views, waiting, needed)
     after += [create for oid, create in indexes if oid in materialized]
+    after += (*triggers, *comments, *access)  # A materialized view is filled by its owner, under its policies.
     refreshes = {oid: f"REFRESH MATERIALIZED VIEW {names[oid]}" if oid in populated else "" for oid in views}
     if filling := list(filter(None, _in_order(views, refreshes, needed))):
         after += (_USUAL_PATH, *filling, _NO_PATH)
-    return _Schema(before, tables, [*after, *triggers], defaults, version)
+    return _Schema(before, tables, after, defaults, version)
 
 
 def _create_view(name: str, kind: str, definition: str) -> str:
