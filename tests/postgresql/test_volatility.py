@@ -7,7 +7,6 @@ from __future__ import annotations
 
 import re
 import sys
-from collections import defaultdict
 from itertools import product
 from pathlib import Path
 
@@ -17,6 +16,7 @@ from mynode.sql.builtins import ranges
 from mynode.sql.builtins.additions import members
 from mynode.sql.builtins.conversions import CAST_SYMBOL, cast_function
 from mynode.sql.builtins.table import all_functions
+from mynode.sql.builtins.volatility import declared_volatility
 from mynode.values.casts import CastLevel, find_cast
 from mynode.values.types import ANY, ANY_ARRAY, RANGES, RECORD, type_from_text
 from tests.support.postgres_comparison import own_postgres
@@ -26,24 +26,6 @@ EXTENSIONS = ("citext", "fuzzystrmatch", "hstore", "ltree", "pg_trgm", "pgcrypto
 CAST_TYPES = "bool int4 int8 numeric float8 text bytea date timestamp timestamptz time timetz interval uuid jsonb inet"
 STAND_INS = {ANY: "integer", ANY_ARRAY: "integer[]", RECORD: "pg_am"}
 CALLED = re.compile(r":targetList \(\{TARGETENTRY :expr \{\w+ (?::opno \d+ )?:(?:op)?funcid (\d+)")
-DIFFERENCES = {
-    # They need the session: `age` for its time zone, the others for its catalog or its turns.
-    ("i", "s"): "age acldefault crypt makeaclitem pg_partition_root satisfies_hash_partition",
-    # They must see values as they are stored, so the optimizer may not move them.
-    ("i", "v"): "*= *<>",
-    # What they depend on cannot change here, or `converts_times` checks their arguments.
-    ("s", "i"): "quote_literal quote_nullable ts_parse ts_token_type unaccent",
-    # They have no effects here.
-    ("v", "s"): """brin_desummarize_range brin_summarize_new_values brin_summarize_range gin_clean_pending_list
-        pg_collation_actual_version pg_control_system pg_current_logfile pg_database_collation_actual_version
-        pg_database_size pg_get_sequence_data pg_get_wal_replay_pause_state pg_indexes_size pg_is_in_recovery
-        pg_is_wal_replay_paused pg_jit_available pg_last_wal_receive_lsn pg_last_wal_replay_lsn
-        pg_last_xact_replay_timestamp pg_lock_status pg_partition_ancestors pg_partition_tree pg_relation_size
-        pg_restore_attribute_stats pg_restore_relation_stats pg_safe_snapshot_blocking_pids pg_sequence_last_value
-        pg_stat_clear_snapshot pg_stat_force_next_flush pg_table_size pg_tablespace_size pg_total_relation_size
-        ts_rewrite ts_stat""",
-}
-"""By PostgreSQL's volatility and MyNode's."""
 
 
 def functions():
@@ -91,11 +73,8 @@ def ask(server, call):
 def test_each_declared_volatility_is_that_of_postgresql():
     """A call that the file does not list is immutable there."""
     answers = {line[2:]: line[0] for line in ANSWERS.read_text("utf-8").splitlines()}
-    differing = defaultdict(set)
-    for call, function in functions().items():
-        if (answer := answers.get(call, "i")) not in ("-", function.volatility):
-            differing[answer, function.volatility].add(function.name)
-    assert differing == {pair: set(names.split()) for pair, names in DIFFERENCES.items()}
+    found = {call: declared_volatility(function) for call, function in functions().items()}
+    assert {call: own for call, own in found.items() if answers.get(call, "i") not in ("-", own)} == {}
 
 
 if __name__ == "__main__":

@@ -58,7 +58,8 @@ def test_the_first_state_of_an_aggregate():
     ("key", "depends"),
     [
         *((each, True) for each in ("zs::text", "zs::date[]", "spans::text", "ROW(z)::text", "quote_literal(z)")),
-        *((each, False) for each in ("ns::text", "spans::time[]", "z AT TIME ZONE 'UTC'")),
+        ("ns::text", True),  # It does not, but PostgreSQL's `array_out` is STABLE.
+        *((each, False) for each in ("ns::text[]", "spans::time[]", "z AT TIME ZONE 'UTC'")),
     ],
 )
 def test_a_key_that_depends_on_the_session_is_refused(key, depends):

@@ -16,6 +16,7 @@ from mynode.sql.builtins.extensions.available import AVAILABLE, PLPGSQL, extensi
 from mynode.sql.builtins.function import Function
 from mynode.sql.builtins.text_search.dictionaries import TEMPLATES
 from mynode.sql.builtins.text_search.objects import BUILT_IN, PARSER_OID, UNACCENT_OID, configurations, dictionaries
+from mynode.sql.builtins.volatility import declared_volatility
 from mynode.sql.catalog.collations import all_collations
 from mynode.sql.catalog.extension_members import SCRIPTS, dumped_members, script_members
 from mynode.sql.catalog.index_methods import CLASSES
@@ -95,7 +96,7 @@ def _functions(objects: CatalogObjects) -> Iterator[Row]:
             "f",
             function.strict,
             bool(function.columns),
-            function.volatility,
+            declared_volatility(function),
             len(types),
             function.result.oid,
             types,

@@ -12,6 +12,7 @@ from mynode.sql.builtins.conversions import is_same_value
 from mynode.sql.builtins.function import Aggregate
 from mynode.sql.builtins.large_object_functions import LARGE_OBJECTS
 from mynode.sql.builtins.table import AGGREGATES, all_functions
+from mynode.sql.builtins.volatility import declared_volatility, volatility_by_name
 from mynode.sql.catalog.index_methods import CLASSES, METHODS, VECTOR_METHODS, OperatorClass, inverted_class
 from mynode.sql.catalog.objects import (
     DEFAULT_TABLESPACE,
@@ -186,7 +187,7 @@ def _ranges(objects: CatalogObjects) -> Iterator[Row]:
 def _functions(_: CatalogObjects) -> Iterator[Row]:
     """The functions that read and write values of types, and those that SQL can call."""
     for oid, (name, parameters, result) in sorted(conversion_functions().items()):
-        yield oid, name, "f", True, False, "i", len(parameters), result, Vector(parameters), name
+        yield oid, name, "f", True, False, volatility_by_name(name), len(parameters), result, Vector(parameters), name
     called = {
         (function.name, *map(str, function.parameters)): function
         for function in (*all_functions(), *members(None))
@@ -204,7 +205,7 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
             "f",
             function.strict,
             bool(function.columns),
-            function.volatility,
+            declared_volatility(function),
             len(types),
             function.result.oid,
             types,
@@ -212,7 +213,8 @@ def _functions(_: CatalogObjects) -> Iterator[Row]:
         )
     for key, aggregate in aggregates.items():
         types = Vector(type_.oid for type_ in _parameters(aggregate))
-        yield oids[key], aggregate.name, "a", False, False, "i", len(types), aggregate.result.oid, types, aggregate.name
+        name, volatility = aggregate.name, volatility_by_name(aggregate.name)
+        yield oids[key], name, "a", False, False, volatility, len(types), aggregate.result.oid, types, name
 
 
 def built_in_oid(name: str, objects: CatalogObjects) -> int:

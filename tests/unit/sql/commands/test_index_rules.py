@@ -243,7 +243,7 @@ def test_an_older_index_that_needs_the_sessions_zone_is_computed_in_utc_and_neve
     database = SqlDatabase(counts_rows=False)
     database.execute("CREATE TABLE t (times timestamptz[])")
     with patch.multiple(
-        "mynode.sql.commands.schema.indexes", converts_times=lambda *_: False, is_immutable=lambda _: True
+        "mynode.sql.commands.schema.indexes", may_be_stored=lambda *_: True, is_immutable=lambda _: True
     ):
         database.execute("CREATE UNIQUE INDEX ON t ((times::text))")
     database.execute(f"INSERT INTO t VALUES (ARRAY[{NIGHT}::timestamptz])")

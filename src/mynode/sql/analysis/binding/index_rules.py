@@ -174,7 +174,7 @@ def _of_call(call: Call) -> Iterator[str]:
     name = function.name.partition(" ")[0]
     if name in ("timezone", "date_add", "date_subtract") or (name == "date_trunc" and len(types) == 3):
         yield from _of_zone(call.arguments[0 if name == "timezone" else -1])
-    elif name in ("@?", "@@") or name.startswith("jsonb_path_") or name in _WITH_PATHS:
+    elif (name in ("@?", "@@") and len(types) == 2) or name.startswith("jsonb_path_") or name in _WITH_PATHS:
         path = call.arguments[1]
         if path.type.name == "jsonpath" and (not isinstance(path, Constant) or "like_regex" in str(path.value)):
             yield from _PATTERNS

@@ -57,6 +57,7 @@ def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: 
         "generation expression is not immutable",
         lambda node: bind_generated(node, column, table, row, ids),
         table,
+        has_session=True,
     )
     if column.is_virtual and any(use.oid - FIRST_OID in current_catalog().routines for use in uses_in(text)):
         raise FeatureNotSupportedError("generation expression uses user-defined function", hint=_STORE)

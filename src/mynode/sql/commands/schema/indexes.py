@@ -36,7 +36,7 @@ from mynode.sql.analysis.binding.index_expressions import (
 from mynode.sql.analysis.binding.scope import ColumnIds
 from mynode.sql.analysis.binding.table_names import TableNames
 from mynode.sql.analysis.partitions.tree import node_of
-from mynode.sql.builtins.volatility import converts_times, is_immutable
+from mynode.sql.builtins.volatility import converts_times, is_immutable, may_be_stored
 from mynode.sql.catalog.names import current_catalog
 from mynode.sql.commands.schema import operator_classes
 from mynode.sql.plan.expressions import Call, Expression, PlanColumn, walk
@@ -139,13 +139,22 @@ def _ordinal(table: Table, column: ast.Identifier) -> int:
 
 
 def immutable(
-    written: ast.StoredExpression, message: str, bind: Callable[[ast.Expression], Expression], table: Table
+    written: ast.StoredExpression,
+    message: str,
+    bind: Callable[[ast.Expression], Expression],
+    table: Table,
+    *,
+    has_session: bool = False,
 ) -> tuple[str, Expression]:
     """The definition, and its meaning. Raises an `InvalidObjectDefinitionError` with this message if its value can
     change while the row stays the same.
 
     The binder computes casts of constants at once, and `DATE '2026-01-01'::timestamptz` depends on the session's time
     zone. So the definition, which is always bound in UTC, must mean the same as the written one.
+
+    Args:
+        has_session: whether a statement computes the value. Otherwise a function that is IMMUTABLE, but needs the
+            session, raises `FeatureNotSupportedError`.
     """
     text = for_storing(written, bind, table)
     used = (current_catalog().routines.get(use.oid - FIRST_OID) for use in uses_in(text))
@@ -158,8 +167,17 @@ def immutable(
     bound = bind(written.expression) if written.columns is None else stored
     is_same = stored == bound
     calls = [(node.function, [each.type for each in node.arguments]) for node in walk(bound) if isinstance(node, Call)]
-    if any(not is_immutable(function) or converts_times(function, types) for function, types in calls):
-        raise InvalidObjectDefinitionError(message)
+    for function, types in calls:
+        is_pure = is_immutable(function) and not converts_times(function, types)
+        is_copied = is_pure and written.columns is not None  # An earlier release may have allowed the original.
+        if not (is_copied or may_be_stored(function, types)):
+            raise InvalidObjectDefinitionError(message)
+    for function, _ in () if has_session else calls:
+        if not is_immutable(function):
+            raise FeatureNotSupportedError(
+                f'"{function.label}" needs a session, so only a generated column can use it here',
+                hint="Store its result in a generated column, and use that column.",
+            )
     if not is_same:
         hint = "Write the constant with a time zone, such as '2026-01-01 00:00+01'."
         raise InvalidObjectDefinitionError(message, hint=hint)
