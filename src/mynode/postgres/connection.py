@@ -452,7 +452,7 @@ class PostgresConnection:
         self._portals.pop(request.portal, None)
         if statement.needs_description(request):
             await self._description(statement)
-        decoders = statement.decoders_for(request)
+        decoders = statement.decoders_for(request, is_early=self._runner.is_ahead)
         length = sum(map(len, filter(None, request.values))) + 8 * len(request.values)
         if length <= PORTION:
             values = tuple(map(_decoded, decoders, request.values))

@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import uuid
 from collections.abc import Callable, Sequence
+from contextvars import Context
 from functools import partial
 from typing import Any, Final, NoReturn
 
@@ -217,7 +218,7 @@ def _binary(type_: SqlType) -> _Binary:
     if type_.subtype is not None:  # A statement takes ranges only as texts.
         bound = _binary((type_.subtype.subtype or type_.subtype).base)
         encode_ranges, decode = binary.encode_ranges(bound.encode), binary.decode_ranges(type_, bound.decode)
-        return _Binary(encode_ranges, lambda data: format_range(decode(data), format_text))
+        return _Binary(encode_ranges, lambda data: format_range(decode(data), _exact_text))
     if type_.fields:
         entries = [((entry.domain or entry).oid, _encoder(entry)) for _, entry in type_.fields]
         encode = binary.encode_record(entries)
@@ -279,7 +280,12 @@ def _with_records(value: Any, type_: SqlType) -> Any:
 def _record_text(type_: SqlType, data: bytes) -> str:
     """The text of a row value that was sent in binary. A statement takes row values only as texts."""
     entries = binary.decode_record([_binary(entry.base).decode for _, entry in type_.fields], data)
-    return format_text(Record(tuple(name for name, _ in type_.fields), entries))
+    return _exact_text(Record(tuple(name for name, _ in type_.fields), entries))
+
+
+def _exact_text(value: Any) -> str:
+    """The text with the default settings, which means the same with any others."""
+    return Context().run(format_text, value)
 
 
 # --- results ---------------------------------------------------------------------------------------------------------
@@ -375,6 +381,14 @@ def decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
     if (most := SURE_CHARS.get(type_.base)) is not None:
         return lambda data: int(data) if len(data) <= most and data.isdigit() else parse(_decode_text(data))
     return lambda data: parse(_decode_text(data))
+
+
+@cached(300)
+def early_decoder(type_: SqlType, format_: int) -> Callable[[bytes], Value]:
+    """Like `decoder`, but its values do not depend on the session's settings. The statement reads what does."""
+    if not format_ and (type_.element or type_).category in (Category.TIME, Category.INTERVAL):
+        return _decode_text
+    return decoder(type_, format_)
 
 
 _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *VECTORS)

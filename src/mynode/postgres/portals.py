@@ -113,6 +113,11 @@ class Portals:
         self._session = session
         self._ahead: _Ahead = []
 
+    @property
+    def is_ahead(self) -> bool:
+        """Whether statements wait for `settle`."""
+        return bool(self._ahead)
+
     def may_go_on(self, portal: Portal | None) -> bool:
         """Whether `portal`, the one bound last, can be described or run before `settle`."""
         ahead = self._ahead
@@ -125,7 +130,7 @@ class Portals:
     def run_ahead(self, portal: Portal) -> bool:
         """Leave the statement for `settle`, and go on. Returns False if it must run in the usual way.
 
-        Only statements in a transaction run ahead, and only those that do not change how later requests are read.
+        Only statements in a transaction run ahead, and only queries and writes.
         """
         if (
             not self._session.is_in_transaction

@@ -323,8 +323,9 @@ class PostgresSession:
             self._answered = reply.sequence
             if reply.transaction is not None:
                 self._status = reply.transaction
-                if (settings := reply.reported or _AT_FIRST) != self._settings:
-                    await self._follow(settings)
+        has_settings = reply.transaction is not None or not reply.is_final
+        if has_settings and (settings := reply.reported or _AT_FIRST) != self._settings:
+            await self._follow(settings)
         if reply.error is not None:
             is_terminated = self.ended is not None and reply.error.sqlstate == QueryCanceledError.sqlstate
             is_left_open = reply.sequence == self._ending and reply.transaction is None

@@ -12,7 +12,7 @@ from typing import Final, TypeAlias
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_STATEMENT_BYTES
 from mynode.postgres.codec import Codec
-from mynode.postgres.formats import bound_types, decoder, spread, type_name_of
+from mynode.postgres.formats import bound_types, decoder, early_decoder, spread, type_name_of
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.requests import Bind
 from mynode.postgres.session import first_word
@@ -28,8 +28,6 @@ _WRITES: Final = frozenset(("INSERT", "UPDATE", "DELETE"))
 _RUN_AHEAD: Final = _WRITES | {"SELECT", "VALUES", "WITH"}
 _QUERIES: Final = frozenset(("SELECT", "VALUES", "WITH", "TABLE", "("))
 _RETURNING: Final = re.compile("returning", re.IGNORECASE)
-_SETS: Final = re.compile("set_config", re.IGNORECASE)
-"""A query can call this function, for example to set the time zone in which later parameters are read."""
 
 
 def is_copy(sql: str) -> bool:
@@ -94,8 +92,8 @@ class Statement:
 
     @cached_property
     def can_run_ahead(self) -> bool:
-        """Whether the statement has no effect on how later requests are read."""
-        return first_word(self.sql) in _RUN_AHEAD and _SETS.search(self.sql) is None
+        """Whether the statement has no effect on later requests, except by settings; see `decoders_for`."""
+        return first_word(self.sql) in _RUN_AHEAD
 
     @cached_property
     def may_be_query(self) -> bool:
@@ -138,9 +136,13 @@ class Statement:
             not type_of_oid(oid) and (oid or format_) for oid, format_ in zip(oids, formats, strict=False)
         )
 
-    def decoders_for(self, bind: Bind) -> Sequence[Callable[[bytes], Value]]:
-        """What reads each of these parameters. Raises `ProtocolViolationError`."""
-        layout = (bind.formats, len(bind.values), bind.result_formats, self.description)
+    def decoders_for(self, bind: Bind, *, is_early: bool = False) -> Sequence[Callable[[bytes], Value]]:
+        """What reads each of these parameters. Raises `ProtocolViolationError`.
+
+        Args:
+            is_early: earlier statements have yet to run, and they can change the time zone or a style.
+        """
+        layout = (bind.formats, len(bind.values), bind.result_formats, self.description, is_early)
         if self.layout == layout:
             return self.decoders
         formats, oids = spread(bind.formats, len(bind.values), "parameter"), self.declared
@@ -153,8 +155,9 @@ class Statement:
             raise ProtocolViolationError(
                 f"bind message supplies {len(formats)} parameters, but the statement requires {len(oids)}"
             )
+        decoder_of = early_decoder if is_early else decoder
         decoders = [
-            decoder(type_of_oid(oid) or (inferred if format_ else UNKNOWN), format_)
+            decoder_of(type_of_oid(oid) or (inferred if format_ else UNKNOWN), format_)
             for oid, inferred, format_ in zip(
                 chain(oids, repeat(0)), chain(self.inferred, repeat(UNKNOWN)), formats, strict=False
             )

@@ -114,11 +114,14 @@ def in_bulk(
     if begin_all is not None and (inserted := _run_all(begin_all, every, writes, tape)) is not None:
         return replace(inserted, runs=len(every), counts=(1,) * len(every))
     end = context.present() + min(timedelta(milliseconds=limit_ms) if limit_ms else LONGEST, LONGEST) / 20
-    scopes = context.transaction.notes.scopes
+    scopes, session = context.transaction.notes.scopes, settings_of(context)
+    meaning = session.meaning()
     last = yield from first
     counts = [last.rows_affected]
     for parameters in every[1:]:
         if scopes is None or scopes.is_eager or last.notices or context.present() > end:
+            break
+        if session.meaning() is not meaning:  # The next run may need another plan, or lack a privilege.
             break
         scopes.only_try()
         if (result := _run_or_undo(begin, parameters, context, [])) is None:

@@ -81,6 +81,7 @@ from mynode.session.system_settings import alter_system
 from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import Point
 from mynode.session.transaction_block import TransactionBlock, command_of
+from mynode.sql.builtins.system import OF_VALUES
 from mynode.sql.catalog.privileges import current_role, hide_unreadable_rows
 from mynode.sql.engine.engine import ParsedStatement, PreparedStatement, SqlEngine
 from mynode.sql.execution.output import KeptBatches
@@ -172,7 +173,7 @@ class FirstRows(Struct, eq=False):
         """An execution that returns these rows, and then the others. Only the last of these can be long."""
         batches, self.rows = [*in_batches(self.rows[:-1]), self.rows[-1:]] if self.rows else [], []
         yield from popped(batches)
-        return (yield from self.run)
+        return self.completion or (yield from self.run)
 
     def drop(self) -> None:
         """End the run, and forget its rows."""
@@ -601,7 +602,7 @@ class Runner:
 
     def send_rows(self, request: StatementRequest, first: FirstRows) -> Steps[None]:
         """Send the first rows of a query, and all others. A long, plain scan begins again, from its records."""
-        if first.completion is not None:
+        if first.completion is not None and not self._has_local_formats():
             yield Emit(self.short_reply(request, first))
             return
         prepared, context = first.prepared, first.context
@@ -633,7 +634,9 @@ class Runner:
         def emit_part() -> Emit:
             nonlocal roaming
             trail, roaming = None if roaming is None else roaming.trail_of_part(self.data, request, version), None
-            return Emit(part(columns, held, trail=trail))
+            settings = self.data.state.settings
+            reported = settings.effective.reported if settings.changed else None
+            return Emit(part(columns, held, reported=reported, trail=trail))
 
         while True:
             try:
@@ -651,7 +654,14 @@ class Runner:
             if has_long_value(batch):  # Two of them would be in memory at once.
                 yield emit_part()
                 columns, held, batch = None, [], []
+        if held and self._has_local_formats():  # They end with the statement, but count for its rows.
+            yield emit_part()
+            columns, held = None, []
         yield Emit(self.last_reply(request, version, columns, held, completion))
+
+    def _has_local_formats(self) -> bool:
+        local = self.data.state.settings.local
+        return bool(local) and self.data.block is None and not local.keys().isdisjoint(OF_VALUES)
 
     def send_collected(self, request: StatementRequest, version: Version, result: Collected) -> Steps[None]:
         """Like `send`, for a result that is complete."""

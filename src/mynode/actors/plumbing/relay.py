@@ -140,6 +140,10 @@ class Guest:
         if not self.is_open:
             return
         relay, names, last = self._relay, self.names, replies[-1]
+        if len(replies) > 1 and any(each.reported is not last.reported for each in replies):
+            for each in replies:  # The proxy writes the rows of each with its own settings.
+                self.post((each,))
+            return
         if names is not None and last.transaction is not None:
             is_known = last.reported is self._reported and not (names.has_changes or self._cursors)
             if not is_known or self.client.cursors:
@@ -170,6 +174,8 @@ class Guest:
             await self._relay.has_room()
             await self.credits.acquire()
             if self.is_open:
+                if self.names is not None and reply.reported != self._reported:
+                    self._tell_context(self.names, reply.reported)
                 self._relay.send((reply,))
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:

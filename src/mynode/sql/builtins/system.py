@@ -138,7 +138,7 @@ HAS_SET: Final = "has set"
 IS_PENDING: Final = "settings are pending"
 """A key in `ExecutionContext.kept` while the engine does not see a built-in setting that `set_config` has changed."""
 
-_OF_VALUES: Final = ("timezone", "datestyle", "intervalstyle", "extra_float_digits", "bytea_output")
+OF_VALUES: Final = ("timezone", "datestyle", "intervalstyle", "extra_float_digits", "bytea_output")
 """The settings that any function may read, so that they cannot stay pending."""
 
 
@@ -187,7 +187,7 @@ def _set_config(context: SystemContext, name: str | None, text: str | None, is_l
         context.kept[IS_PENDING] = True
     if name == _READ_ONLY:
         follow_read_only(context)
-    elif name in _OF_VALUES:
+    elif name in OF_VALUES:
         apply_pending(context)
     return value
 

@@ -27,12 +27,16 @@ class Facts(Struct, eq=False):
         volatile: the names of the VOLATILE built-in functions that it calls.
         searched: the keys under which the names of relations and types were looked up, with or without success.
         reads_row_versions: whether it reads `ctid` or `xmin`.
+        has_folded_stable: whether a STABLE call of constants was replaced by its value.
+        keeps_stable: whether such calls must stay, because the time zone or a style can change while it runs.
     """
 
     calls: list[tuple[Routine, ast.FunctionCall]] = []
     volatile: set[str] = set()
     searched: set[RelationKey] = set()
     reads_row_versions: bool = False
+    has_folded_stable: bool = False
+    keeps_stable: bool = False
 
     @property
     def calls_writer(self) -> bool:
@@ -49,11 +53,17 @@ class Facts(Struct, eq=False):
         """Whether it calls `set_config`, which can change the role and the search path."""
         return "set_config" in self.volatile
 
+    @property
+    def may_change_settings(self) -> bool:
+        """Whether it calls `set_config`, or a routine that could."""
+        return self.changes_settings or self.calls_writer
+
     def include(self, part: Facts) -> None:
         """Add the facts about something that has become a part of the statement."""
         self.calls += part.calls
         self.volatile |= part.volatile
         self.reads_row_versions |= part.reads_row_versions
+        self.keeps_stable |= part.keeps_stable
 
 
 _FACTS: Final[ContextVar[Facts]] = ContextVar("facts about the statement that is being bound")

@@ -148,10 +148,16 @@ def bind(parsed: ParsedStatement, catalog: Catalog, parameters: ParameterTypes) 
     """Call this while `recording`. Raises an `SqlError` if the statement is invalid."""
     tables, facts = TableNames(catalog), current_facts()
     tables.may_name_ctid, tables.past = parsed.names_row_versions, parsed.past
-    planner = Planner(tables, parameters)
+    planner, forget_types = Planner(tables, parameters), parameters.mark()
     must_convert = _defines(parsed) and bool(catalog.older_records())
     with binding(parsed.text) if parsed.is_bound else nullcontext():
         node = converting_first(parsed) if must_convert else planner.statement(parsed.ast)
+    if not facts.keeps_stable and _may_change_settings(node, tables, facts):
+        facts.keeps_stable = True
+        if facts.has_folded_stable:  # The call that can change them may be bound last, and still run first.
+            forget_types()
+            facts.calls.clear()
+            return bind(parsed, catalog, parameters)
     if planner.uses.shared:
         node = change_top(node, planner.uses.with_plans)
     inlined, gone = tuple[Routine, ...](), frozenset[int]()
@@ -161,6 +167,17 @@ def bind(parsed: ParsedStatement, catalog: Catalog, parameters: ParameterTypes) 
     if any(index.expressions or index.is_inverted for table in tables.used.values() for index in table.indexes):
         node = rewrite_plan(node, note_computed_paths)  # It binds the expressions of indexes.
     return BoundStatement(parsed, node, tables, facts, inlined, gone)
+
+
+def _may_change_settings(node: plan.Plan, tables: TableNames, facts: Facts) -> bool:
+    """Whether the time zone or a style can change while the plan computes its rows."""
+    node = node.plan if isinstance(node, plan.Explain) else node
+    if not isinstance(node, (plan.DataPlan, plan.CreateTableAs)):
+        return False
+    if facts.may_change_settings or isinstance(node, plan.Select):
+        return facts.may_change_settings
+    of_views = any(view.triggers for view in tables.used_views.values())
+    return of_views or any(each.timing == "BEFORE" for table in tables.used.values() for each in table.triggers)
 
 
 def _defines(parsed: ParsedStatement) -> bool:

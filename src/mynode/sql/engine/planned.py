@@ -149,7 +149,7 @@ def _planned(
     uses_routines = builder.uses_routines or bool(bound.facts.calls)
     executor = executor_for(bound, columns, uses_routines=uses_routines)
     copies_at_end = uses_routines or copied.has_subqueries(node)
-    is_plain = not uses_routines and executor.as_owner_of is None
+    is_plain = not uses_routines and executor.as_owner_of is None and not bound.facts.changes_settings
     return Planned(
         columns=columns.described,
         parameter_types=parameters.types(),

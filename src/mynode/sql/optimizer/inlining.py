@@ -159,7 +159,7 @@ class _Inliner:
         body = sql_body(routine)
         if len(body) != 1 or not body[0].parsed.is_read_only:
             raise _NotInlinedError
-        outer, path = self._tables, search_path()
+        outer, path, keeps_stable = self._tables, search_path(), current_facts().keeps_stable
         self._bodies += 1
         self._active.append(routine.id)
         try:
@@ -167,6 +167,7 @@ class _Inliner:
                 use_search_path(_same_for_all(path_for(values), outer.catalog))
             self._tables = tables = TableNames(outer.catalog)
             with recording() as facts:
+                facts.keeps_stable = keeps_stable
                 yield body[0]
         finally:
             self._tables = outer

@@ -207,6 +207,9 @@ class SessionSettings(Protocol):
     def set_variables(self) -> None:
         """Let the engine see changed settings at once, rather than from the next statement on."""
 
+    def meaning(self) -> object:
+        """A token that changes with the settings on which plans and privileges depend."""
+
     def saved_settings(self) -> Any:
         """All settings as they are now, for `restore_settings`. It is the same object until one of them changes."""
 

@@ -26,6 +26,7 @@ from mynode.sql.builtins.conversions import (
 )
 from mynode.sql.builtins.function import Function
 from mynode.sql.builtins.records import ROW, row_function
+from mynode.sql.builtins.volatility import may_read_settings
 from mynode.sql.catalog.additions import current_additions
 from mynode.sql.catalog.names import current_catalog
 from mynode.sql.catalog.older_rules import by_older_rules
@@ -351,5 +352,9 @@ def assignment_mismatch(column_name: str, target: SqlType, given: SqlType, posit
 
 
 def is_foldable(function: Function) -> bool:
-    """Whether a call of constants can be computed while planning. `set_config` can change the zone or a style later."""
-    return not function.takes_context and not (function.stable and current_facts().changes_settings)
+    """Whether a call of constants can be computed while planning. If so, the caller is expected to compute it."""
+    if function.takes_context or not may_read_settings(function):
+        return not function.takes_context
+    facts = current_facts()
+    facts.has_folded_stable |= not facts.keeps_stable
+    return not facts.keeps_stable

@@ -112,15 +112,24 @@ class ParameterTypes:
         """Give the parameter a type if it has none. Returns its type."""
         return self._types.setdefault(number, wanted)
 
+    def mark(self) -> Callable[[], None]:
+        """A function that forgets what is inferred from now on."""
+        types, casts = dict(self._types), len(self.casts)
+
+        def forget() -> None:
+            self._types = types
+            del self.casts[casts:]
+
+        return forget
+
     @contextmanager
     def attempt(self) -> Iterator[None]:
         """If the block raises, what it has inferred is forgotten."""
-        types, casts = dict(self._types), len(self.casts)
+        forget = self.mark()
         try:
             yield
         except BaseException:
-            self._types = types
-            del self.casts[casts:]
+            forget()
             raise
 
     def types(self) -> tuple[SqlType, ...]:

@@ -297,6 +297,8 @@ def bound_expression(sql: Sql, types: Sequence[SqlType], tables: TableNames) -> 
             value = folded(padded(unkeyed(value)))
     except SqlError:  # As a query it has the right error, or none: it can be an aggregate, for example.
         return None
+    if facts.has_folded_stable and facts.may_change_settings:
+        return None
     need_schemas(tree, facts.calls, tables)
     return value
 
