@@ -49,7 +49,7 @@ class Builder(QueryBuilder):
             case statements.Select(AtOnce() as source):
                 return select_at_once(self.at_once(source.input), long_ordinals(source.columns))
             case statements.Select(source):
-                return select(self.query(source), long_ordinals(source.columns))
+                return select(self.query(source), long_ordinals(source.columns), is_paced=node.is_paced)
             case statements.WithChanges():
                 *common, main = (self._statement(each, is_alone=False) for each in (*node.changes, node.statement))
                 return with_changes.with_changes(node.origin, common, main)

@@ -44,19 +44,21 @@ def _can_be_long(type_: SqlType) -> bool:
     return type_ in _LONG_TYPES or type_.element is not None or bool(type_.fields)
 
 
-def select(source: Batches, long: list[int], tag: str = "SELECT") -> Execute:
+def select(source: Batches, long: list[int], tag: str = "SELECT", *, is_paced: bool = False) -> Execute:
     """A statement that returns the rows of an operator, and joins small batches.
 
     It raises `ProgramLimitExceededError` for a row that is too large.
 
     Args:
         long: the `long_ordinals` of the columns.
+        is_paced: it joins no batches.
     """
+    usual = 1 if is_paced else ROWS_PER_BATCH
 
     def run(context: ExecutionContext) -> Execution:
         count = size = 0
         waiting: list[Row] = []
-        enough = 1 if context.transaction.notes.reads_exactly else ROWS_PER_BATCH  # A cursor must not read ahead then.
+        enough = 1 if context.transaction.notes.reads_exactly else usual  # A cursor must not read ahead then.
         for batch in source(context):
             if waiting and len(waiting) + len(batch) > ROWS_PER_BATCH:
                 yield waiting

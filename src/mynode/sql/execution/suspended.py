@@ -1,8 +1,8 @@
 """Runs a query with locks or effects in portions: each FETCH locks and computes only the rows that it returns.
 
 A statement with effects must be able to run again from its start (`transactions.coordinator`), which a suspended
-operator cannot. So each portion is a statement of its own. Only the *source* (`planning.cursors`), which has no
-effects, stays suspended in between. The rows that it has delivered are kept until their portion is final.
+operator cannot. So each portion is a statement of its own. Only the *source* (`planning.cursors`) stays
+suspended in between; for its effects, see `recorded_calls`. Its rows are kept until their portion is final.
 
     rows of the source     1  2  3  4  5  6  7  8 …
     delivered              ├─────────────────┤
@@ -34,9 +34,12 @@ from mynode.base.pausing import pause_if_due
 from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
+from mynode.mvcc.view import ReadView
 from mynode.sql import plan
 from mynode.sql.analysis.planning.cursors import CursorParts
+from mynode.sql.execution.operators import checked_counts
 from mynode.sql.execution.output import long_ordinals, select
+from mynode.sql.execution.recorded_calls import RecordedCalls, with_recorded_calls
 from mynode.sql.plan.compiler import Compiler, RowsFunction
 from mynode.sql.plan.expressions import And, PlanColumn
 from mynode.sql.runtime.context import Execute, Execution, ExecutionContext, Memory
@@ -61,7 +64,8 @@ def in_portions(
     @cache
     def built() -> _Built:
         finish = Compiler(parts.source.columns).rows(And(parts.locks) if parts.locks else None, parts.values)
-        return _Built(build(plan.Select(parts.source)), finish, parts.keys, Compiler().row_counts(parts.limit, None))
+        source = build(plan.Select(with_recorded_calls(parts.source), parts.has_effects))
+        return _Built(source, finish, parts.keys, Compiler().row_counts(parts.limit, parts.offset))
 
     def run(context: ExecutionContext) -> Execution:
         query: SuspendedQuery | None = context.kept.get(SuspendedQuery)
@@ -91,6 +95,8 @@ class SuspendedQuery:
         self._parameters = parameters
         self._source: _Source | None = None
         self._wanted = 0.0
+        self._skipped = self._skipped_now = 0
+        """How many rows before the OFFSET the final portions have passed, and how many with the current run."""
 
     def portion(self, count: float, context: ExecutionContext) -> Execution:
         """The next `count` rows, or all for `inf`. Until `advance`, another call is another run of the same portion.
@@ -103,6 +109,7 @@ class SuspendedQuery:
 
     def advance(self) -> None:
         """The last run of the portion is final."""
+        self._skipped = self._skipped_now
         if self._source is not None and self._source.advance():
             self.close()
 
@@ -118,8 +125,14 @@ class SuspendedQuery:
             context.transaction.check_writable("SELECT with a locking clause", is_harmless=True)
         source = self._source = self._source or _Source(built, context, self.memory)
         context.before = source.as_opened(context.transaction)
-        for batch in source.take(self._wanted, context):
-            yield built.finish(batch, context)
+        limit, offset = checked_counts(built.counts(context)) if self._wanted else (None, 0)
+        self._skipped_now = self._skipped
+        wanted = 0 if limit == 0 else self._wanted + max(0, offset - self._skipped)
+        for batch in source.take(wanted, context):
+            skipped = min(len(batch), offset - self._skipped_now)
+            self._skipped_now += skipped
+            yield built.finish(batch, context)[skipped:]
+        source.has_ended |= limit == 0
 
 
 class _Source:
@@ -137,8 +150,9 @@ class _Source:
         self._delivered: Spool[Row] = Spool(memory)
         self._final = self._taken = self._final_count = 0
         self._seen = Counter[Row]()
-        self._has_ended = False
-        self._start(context, set())
+        self.has_ended = False
+        self._calls = RecordedCalls(memory)
+        self._start(context, set(), context.transaction.view)
 
     def as_opened(self, statement: Transaction) -> Transaction:
         """What STABLE functions see during this statement. SERIALIZABLE validates only the reads of its own view."""
@@ -150,34 +164,38 @@ class _Source:
     def take(self, wanted: float, context: ExecutionContext) -> Iterator[list[Row]]:
         """So many rows after the final ones, unless they end earlier."""
         statement, has_locks = context.transaction, bool(self._built.keys)
-        self._taken, self._has_ended = self._final, False
+        self._taken, self.has_ended = self._final, False
         if has_locks and self._final_count + wanted > MAX_ROW_LOCKS:
             wanted = inf  # Their tables will be locked as a whole, and `_seen` must not grow further.
+        if self._calls.undo():
+            self._start_again(context, self._context.transaction.view)
+        self._calls.portion, self._calls.is_recording = context, wanted < inf
         own = self._context.transaction
         is_behind = wanted == inf and own.version != statement.version
         if has_locks and (is_behind or not statement.notes.busy <= own.notes.busy):
-            self._start_again(context)
+            self._start_again(context, statement.view)
         self._context.routines, self._context.numbers = context.routines, context.numbers
         self._context.drop_memoized()
         try:
-            while wanted > 0 and not self._has_ended:
+            while wanted > 0 and not self.has_ended:
                 pause_if_due()
                 batch = self._next(int(min(wanted, ROWS_PER_BATCH)))
                 if self._is_outdated(batch, statement):
-                    self._start_again(context)
+                    self._start_again(context, statement.view)
                     continue
-                self._taken, self._has_ended = self._taken + len(batch), not batch
+                self._taken, self.has_ended = self._taken + len(batch), not batch
                 batch = [row for row in batch if not self._was_rewritten(row, statement)] if has_locks else batch
-                wanted -= len(batch)
+                wanted = wanted - len(batch) if self._calls.is_recording else inf
                 yield batch
         finally:
-            self._context.routines = None
+            self._context.routines = self._calls.portion = None
             self._report_to(statement)
 
     def advance(self) -> bool:
         """Make the taken rows final. Returns whether they were the last."""
-        if self._has_ended:
+        if self.has_ended:
             return True
+        self._calls.advance()
         self._seen.update(self._taken_keys())
         self._final_count += self._taken - self._final
         if self._taken == len(self._delivered):
@@ -193,6 +211,7 @@ class _Source:
         self._batches.close()
         self._run.close()
         self._delivered.close()
+        self._calls.close()
 
     def _next(self, most: int) -> list[Row]:
         while self._taken == len(self._delivered):
@@ -228,28 +247,30 @@ class _Source:
         statement.notes.skipped += own.notes.skipped
         statement.notes.skips_locked |= own.notes.skips_locked
 
-    def _start(self, context: ExecutionContext, skipped: set[bytes]) -> None:
+    def _start(self, context: ExecutionContext, skipped: set[bytes], view: ReadView) -> None:
         statement = context.transaction
         own = self._opening.for_statement(skipped | statement.notes.busy)
-        own.see(statement.view)
+        own.see(view)
         notes, given = own.notes, statement.notes
         notes.claimed, notes.claims, notes.reads_exactly = given.claimed, given.claims, given.reads_exactly
         notes.intents = given.intents
         if own.version != self._opening.version and not own.records_searches:
             notes.recheck = Recheck(self._opening.view, None)
         kept = {key: value for key, value in context.kept.items() if key is not SuspendedQuery}
+        kept[RecordedCalls] = self._calls
         self._context = replace(
             context, transaction=own, before=None, writer=None, memory=self._memory, outer={}, kept=kept, held=[]
         )
         self._run = self._built.source(self._context)
         self._batches: Generator[list[Row], None, object] = self._run
 
-    def _start_again(self, context: ExecutionContext) -> None:
+    def _start_again(self, context: ExecutionContext, view: ReadView) -> None:
         """Rows that were skipped stay skipped, or they could come out of order."""
         seen, old = self._seen + Counter(self._taken_keys()), self._delivered
         self._batches.close()
         self._run.close()
-        self._start(context, set(self._context.transaction.notes.skipped))
+        self._calls.rewind()
+        self._start(context, set(self._context.transaction.notes.skipped), view)
         self._delivered = Spool(self._memory)
         with old:
             for at in range(self._final, self._taken, ROWS_PER_BATCH):
@@ -259,8 +280,8 @@ class _Source:
 
     def _unseen(self, seen: Counter[Row]) -> Generator[list[Row]]:
         """The rows of the new run that were not taken before. Those count towards a LIMIT, even if they are missing."""
-        limit, _ = self._built.counts(self._context)
-        room = max(0, limit - seen.total()) if isinstance(limit, int) else None
+        limit, offset = checked_counts(self._built.counts(self._context))
+        room = None if limit is None else max(0, limit + offset - seen.total())
         for batch in self._run:
             rows = []
             for row in batch:

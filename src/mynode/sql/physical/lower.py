@@ -19,13 +19,14 @@ from msgspec.structs import replace
 from mynode.base.invariant import unreachable
 from mynode.base.once import once
 from mynode.sql import plan
+from mynode.sql.builtins.row_locks import LOCK_PAGE
 from mynode.sql.optimizer.estimate import estimated_rows
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.demands import ALL_ROWS, FIRST_LOOKUPS, SOME_ROWS, Demand, demands_below
 from mynode.sql.physical.dependent_joins import lowered_apply
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.scans import first_batch, is_single_row, lowered_scan, prefilter
-from mynode.sql.plan.effects import computes_volatile, may_run_ahead
+from mynode.sql.plan.effects import computes_volatile, is_lock, may_run_ahead
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -35,6 +36,7 @@ from mynode.sql.plan.expressions import (
 )
 from mynode.sql.plan.parts import (
     expressions,
+    inputs,
     locks_for_each_row,
     looked_up,
     nodes,
@@ -150,7 +152,9 @@ class Lowering:
             case plan.ValueRows() if node is self.copied:
                 return physical.CopiedRows(node, node.rows[0], one_by_one=self.is_interleaved)
             case plan.ValueRows():
-                return physical.Values(node, node.rows, one_by_one=self.is_interleaved and computes_volatile(node))
+                is_paced = not demand.is_whole and not all(map(may_run_ahead, expressions(node)))
+                one_by_one = is_paced or (self.is_interleaved and computes_volatile(node))
+                return physical.Values(node, node.rows, one_by_one=one_by_one)
             case plan.Sort():
                 return physical.Sort(node, below[0], node.keys, node.first, node.has_ties)
             case plan.Limit():
@@ -161,7 +165,8 @@ class Lowering:
                 return self._aggregate(node, below[0])
             case plan.HashJoin(kind, _, _, condition, keys):
                 first, keeps = left_goes_first(node), _keeps_table(node)
-                return physical.HashJoin(node, below[0], below[1], kind, keys, condition, first, keeps)
+                left = self._paced(node, demand, below[0])
+                return physical.HashJoin(node, left, below[1], kind, keys, condition, first, keeps)
             case plan.LookupJoin():
                 return self._nested_loop(node, demand, below[0], below[1])
             case plan.FunctionRows():
@@ -208,11 +213,13 @@ class Lowering:
         plan_of = by_identity(lambda each: Lowering().query(each, own))
         return physical.Append(node, node.table, node.partitions, plan_of, node.is_ordered, first, budget)
 
-    def _paced(self, node: plan.Filter | plan.Project, demand: Demand, source: RowNode) -> RowNode:
+    def _paced(self, node: plan.Filter | plan.Project | plan.HashJoin, demand: Demand, source: RowNode) -> RowNode:
         """The input, one row at a time if its functions must not see rows early: `WHERE pg_try_advisory_lock(id)`."""
         if demand.is_whole and not self.is_interleaved:
             return source
-        return source if all(map(may_run_ahead, expressions(node))) else physical.OneByOne(node.input, source)
+        locks_some = not demand.is_whole and isinstance(node, plan.Filter) and _locks_for_outer_query(node)
+        is_harmless = all(map(may_run_ahead, expressions(node))) and not locks_some
+        return source if is_harmless else physical.OneByOne(inputs(node)[0], source)
 
     def _aggregate(self, node: plan.Aggregation, source: RowNode) -> RowNode:
         may_sort = not self.uses_routines and vector_forms.sorts_groups(node)
@@ -222,7 +229,7 @@ class Lowering:
         return physical.Aggregate(node, source, grouping, node.more_keys, spills_to)
 
     def _nested_loop(self, node: plan.LookupJoin, demand: Demand, left: RowNode, right: RowNode) -> RowNode:
-        if not demand.is_whole and locks_for_each_row(node):  # It would take locks for rows beyond a LIMIT.
+        if not demand.is_whole and _has_effects_for_each_row(node):  # It would have them for rows beyond a LIMIT.
             left = physical.OneByOne(node.left, left)
         batched = once(partial(batched_lookups, node, right, is_read_whole=demand.is_whole))
         hashed = once(partial(hash_instead, node))
@@ -235,6 +242,19 @@ class Lowering:
             batched=_nothing if self.calls_writers else batched,
             hashed=hashed if demand.is_whole and not self.uses_routines else _nothing,
         )
+
+
+def _locks_for_outer_query(node: plan.Filter) -> bool:
+    """Whether it is a FOR UPDATE without a limit of its own, so that it locks only the rows that are read."""
+    locks = [part.function for part in conjuncts(node.condition) if is_lock(part)]
+    if LOCK_PAGE not in locks:
+        return bool(locks)
+    return not any(isinstance(each, (plan.Limit, plan.TiedLimit)) and each.limit for each in nodes(node))
+
+
+def _has_effects_for_each_row(node: plan.LookupJoin) -> bool:
+    values = (value for each in nodes(node.right) for value in expressions(each))
+    return locks_for_each_row(node) or not all(map(may_run_ahead, values))
 
 
 def _nothing() -> None:

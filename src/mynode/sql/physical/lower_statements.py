@@ -14,7 +14,7 @@ from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
 from mynode.sql.physical import nodes as physical
-from mynode.sql.physical.demands import ALL_ROWS, Demand, demands_below
+from mynode.sql.physical.demands import ALL_ROWS, SOME_ROWS, Demand, demands_below
 from mynode.sql.physical.lower import Lowering
 from mynode.sql.physical.nodes import RowNode
 from mynode.sql.physical.statements import CreateTableAs, DataStatement, ModifyTable, Select, WithChanges
@@ -52,6 +52,8 @@ class StatementLowering(Lowering):
             return self._merge(node)
         if not isinstance(node, plan.Select):
             return self._change(node)
+        if node.is_paced:
+            return Select(self.query(node.input, SOME_ROWS), is_paced=True)
         single = self.at_once(node.input)
         return Select(self.query(node.input) if single is None else physical.AtOnce(node.input, single))
 

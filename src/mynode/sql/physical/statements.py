@@ -16,6 +16,7 @@ class Select(Frozen, eq=False):
     """A query whose rows go to the client."""
 
     input: RowNode
+    is_paced: bool = False
 
 
 class ModifyTable(Frozen, eq=False):

@@ -35,6 +35,7 @@ from mynode.sql.plan.expressions import (
     OuterValue,
     WindowCall,
     children,
+    conjuncts,
     is_steady,
     walk,
 )
@@ -93,6 +94,18 @@ def can_run_routines(value: Expression) -> bool:
 def may_run_ahead(value: Expression) -> bool:
     """Whether it does no harm to compute it for a batch of rows, some of which the query will not return."""
     return not is_volatile(value) or all(not each.volatile or each.name in _HARMLESS for each in _functions(value))
+
+
+def is_lock(value: Expression) -> TypeGuard[Call]:
+    """Whether it is the condition that locks a row for FOR UPDATE."""
+    return isinstance(value, Call) and value.function in LOCKS
+
+
+def has_volatile_test(node: plan.QueryNode) -> TypeGuard[plan.Filter]:
+    """Whether it is a filter with a volatile condition of the user's."""
+    if not isinstance(node, plan.Filter) or not is_volatile(node.condition):
+        return False
+    return any(is_volatile(part) and not is_lock(part) for part in conjuncts(node.condition))
 
 
 def may_change_unseen(function: Function) -> bool:

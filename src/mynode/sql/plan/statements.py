@@ -16,9 +16,10 @@ from mynode.sql.syntax import ast
 
 
 class Select(Frozen):
-    """A query whose rows go to the client."""
+    """A query whose rows go to the client. If it `is_paced`, it computes no further batch before it returns one."""
 
     input: QueryNode
+    is_paced: bool = False
 
 
 class PerRow(Frozen):

@@ -14,12 +14,16 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence, Set
 from dataclasses import replace
+from functools import reduce
+from typing import Final
 
 from mynode.base.frozen import Frozen
 from mynode.sql import plan
+from mynode.sql.analysis.binding.folding import folded
 from mynode.sql.analysis.binding.scope import ColumnIds
 from mynode.sql.builtins.function import Function
 from mynode.sql.plan.expressions import (
+    Call,
     ColumnValue,
     Expression,
     PlanColumn,
@@ -29,6 +33,8 @@ from mynode.sql.plan.expressions import (
     is_volatile,
 )
 from mynode.sql.plan.parts import outer_columns
+from mynode.values.casts import MOST
+from mynode.values.types import BIGINT
 
 
 class EachRow(Frozen):
@@ -146,6 +152,18 @@ def value_rows(
     return plan.SetOperation(plan.SetOperator.UNION, left, right, columns)
 
 
+def _first_rows(limit: int | None, offset: int | None) -> int | None:
+    return None if limit is None else min(max(limit, 0) + max(offset or 0, 0), MOST[BIGINT])
+
+
+_FIRST_ROWS: Final = Function("first_rows", (BIGINT, BIGINT), BIGINT, _first_rows, strict=False)
+
+
+def first_rows(limit: Expression, offset: Expression | None) -> Expression:
+    """The sum of a LIMIT and its OFFSET, which never fails."""
+    return limit if offset is None else folded(Call(_FIRST_ROWS, (limit, offset)))
+
+
 def limited(
     node: plan.QueryNode,
     limit: Expression | None,
@@ -153,6 +171,7 @@ def limited(
     pending: Sequence[Pending],
     ties: Sequence[Expression],
     ids: ColumnIds,
+    locks: Sequence[Call] = (),
 ) -> plan.QueryNode:
     """The node with a LIMIT and an OFFSET, which can contain sub-queries: `LIMIT (SELECT n FROM settings)`.
 
@@ -160,10 +179,17 @@ def limited(
 
     Args:
         ties: for WITH TIES, the expressions of ORDER BY.
+        locks: the conditions of FOR UPDATE, which also locks the rows that an OFFSET skips.
     """
 
+    def page(rows: plan.QueryNode, limit: Expression | None, offset: Expression | None) -> plan.QueryNode:
+        return plan.TiedLimit(rows, limit, offset, tuple(ties)) if ties else plan.Limit(rows, limit, offset)
+
     def cut(limit: Expression | None, offset: Expression | None) -> plan.QueryNode:
-        return plan.TiedLimit(node, limit, offset, tuple(ties)) if ties else plan.Limit(node, limit, offset)
+        if not locks or offset is None:
+            return page(node, limit, offset)
+        rows = node if limit is None else page(node, first_rows(limit, offset), None)
+        return page(reduce(plan.Filter, locks, rows), limit, offset)
 
     counts = tuple(filter(None, (offset, limit)))
     has_effects = any(map(is_volatile, counts))

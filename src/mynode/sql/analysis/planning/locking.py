@@ -9,7 +9,7 @@ another filter at the bottom leaves out the rows that are known to be locked:
           Scan on job
 
 Asking for a lock is how a busy row becomes known, and the query then runs again. So nothing may reject a row between a
-limit and its locks.
+limit and its locks. An OFFSET gets such a filter below it, too, for the rows that it skips.
 
 A view or a sub-query in FROM is planned with the clause of its query. Its locks then move to the top of that query,
 unless it has a limit or a clause of its own.
@@ -184,6 +184,11 @@ def keys_for_cursor(scope: Scope, locks: Sequence[Call]) -> Output:
     keys = [lock.arguments[0] for lock in locks]
     keys += [ColumnValue(each.row_key) for each in scope.sources if each.row_key and not each.optional]
     return Output(ROW_KEY, Call(CURSOR_ROWS, tuple(keys)) if keys else Constant((), CURSOR_ROWS.result))
+
+
+def page_locks(locks: Sequence[Call]) -> list[Call]:
+    """These locks, for all rows up to the end of a page."""
+    return [Call(LOCK_PAGE, lock.arguments) for lock in locks]
 
 
 def with_locks(node: plan.QueryNode, locks: Sequence[Call], query: ast.Query) -> plan.QueryNode:

@@ -58,6 +58,7 @@ from mynode.sql.analysis.planning.locking import (
     key_outputs,
     keys_for_cursor,
     locked_rows,
+    page_locks,
     refuse_functions,
     with_clauses,
     with_locks,
@@ -80,6 +81,7 @@ from mynode.sql.analysis.planning.with_uses import WithUses
 from mynode.sql.catalog.derivation import as_implicit_type
 from mynode.sql.plan.effects import may_run_ahead, plan_is_volatile
 from mynode.sql.plan.expressions import (
+    Call,
     ColumnValue,
     Expression,
     PlanColumn,
@@ -335,7 +337,7 @@ class QueryPlanner:
                 node = plan.Filter(with_subqueries(node, [*grouping.take_repeated(), *needed]), having)
         elif binder.groupings:
             raise wrong_grouping(min(binder.groupings.values()))
-        whole = with_locks(self._selected(*self._windowed(node, chosen, query), select, query), locks, query)
+        whole = with_locks(self._selected(*self._windowed(node, chosen, query), select, query, locks), locks, query)
         if for_exists and not (calls or sets or having or locks) and _keeps_existence(chosen, query):
             return plan.Project(self._limited(filtered, query, ()), (), ())  # `whole` has shown that it is valid.
         return whole
@@ -359,7 +361,7 @@ class QueryPlanner:
         )
 
     def _selected(
-        self, node: plan.QueryNode, chosen: Selection, select: ast.Select, query: ast.Query
+        self, node: plan.QueryNode, chosen: Selection, select: ast.Select, query: ast.Query, locks: Sequence[Call]
     ) -> plan.QueryNode:
         """ORDER BY, DISTINCT, LIMIT and the select list.
 
@@ -399,7 +401,8 @@ class QueryPlanner:
             ]
             needed, pending = parted(pending, effects | columns_of(values))
             node, chosen = computed_once(with_subqueries(node, needed), chosen, values, self._ids)
-        return self._projected(with_subqueries(self._limited(node, query, keys), pending), chosen.outputs)
+        page = self._limited(node, query, keys, page_locks(locks))
+        return self._projected(with_subqueries(page, pending), chosen.outputs)
 
     def _distinct(
         self, node: plan.QueryNode, outputs: Sequence[Output], keys: Sequence[plan.SortKey], query: ast.Query
@@ -480,7 +483,9 @@ class QueryPlanner:
     ) -> tuple[plan.SortKey, ...]:
         return tuple(sort_key(ordered_by(item.expression, outputs, binder), item) for item in items)
 
-    def _limited(self, node: plan.QueryNode, query: ast.Query, keys: Sequence[plan.SortKey]) -> plan.QueryNode:
+    def _limited(
+        self, node: plan.QueryNode, query: ast.Query, keys: Sequence[plan.SortKey], locks: Sequence[Call] = ()
+    ) -> plan.QueryNode:
         """The node with LIMIT and OFFSET. `keys` are the ORDER BY keys, for WITH TIES."""
         if query.limit is None and query.offset is None:
             return node
@@ -491,7 +496,7 @@ class QueryPlanner:
             parts.append(None if part is None else binder.of_type(part, BIGINT, word, CastLevel.ASSIGNMENT))
             pending += binder.take_pending()
         ties = [key.value for key in keys] if query.with_ties else []
-        return limited(node, parts[0], parts[1], pending, ties, self._ids)
+        return limited(node, parts[0], parts[1], pending, ties, self._ids, locks)
 
     def _projected(self, node: plan.QueryNode, outputs: Sequence[Output]) -> plan.Project:
         columns = tuple(output.column(self._ids) for output in outputs)

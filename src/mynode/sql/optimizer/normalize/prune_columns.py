@@ -103,7 +103,11 @@ def picked(
 
 def _project(node: plan.Project, wanted: Wanted, descend: Descend) -> plan.QueryNode:
     pairs = with_pauses(zip(node.columns, node.values, strict=True))
-    are_kept = [column in wanted or is_volatile(value) for column, value in pairs]
+    guarded = _guarded_effects(node.input)
+    are_kept = [
+        column in wanted or is_volatile(value) or bool(guarded and guarded & columns_of((value,)))
+        for column, value in pairs
+    ]
     if not any(are_kept):
         return descend(node, node.input, frozenset())
     values = tuple(compress(node.values, are_kept))
@@ -111,6 +115,16 @@ def _project(node: plan.Project, wanted: Wanted, descend: Descend) -> plan.Query
     if rows is node.input and len(values) == len(are_kept):
         return node
     return plan.Project(rows, values, tuple(compress(node.columns, are_kept)))
+
+
+def _guarded_effects(node: plan.QueryNode) -> set[PlanColumn]:
+    """The columns of volatile sub-queries behind a CASE or the like. The value that uses one decides when it runs."""
+    found = set[PlanColumn]()
+    while isinstance(node, plan.Apply):
+        if node.column.is_conditional and plan_is_volatile(node.subquery):
+            found.add(node.column)
+        node = node.input
+    return found
 
 
 def _aggregation(node: plan.Aggregation, wanted: Wanted, descend: Descend) -> plan.QueryNode:

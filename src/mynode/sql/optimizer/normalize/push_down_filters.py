@@ -24,6 +24,7 @@ More limits:
 - Nothing passes between a LIMIT and the locks of its rows (see `planning.locking`).
 - Only leakproof conditions pass a `Barrier` (see `barriers`).
 - DISTINCT, GROUP BY and PARTITION BY put 1.0 and 1.00 together. `n::text = '1.0'` tells them apart, and stays above.
+- A volatile condition moves where PostgreSQL tests it (see `volatile_conditions`). Nothing is derived from it.
 """
 
 from __future__ import annotations
@@ -40,6 +41,7 @@ from mynode.sql.optimizer.normalize.condition_order import in_order
 from mynode.sql.optimizer.normalize.implied_conditions import compared, factored, implied
 from mynode.sql.optimizer.normalize.narrow_past import narrowed
 from mynode.sql.optimizer.normalize.rule import rule
+from mynode.sql.optimizer.normalize.volatile_conditions import is_filtered, is_of_one_input, may_pass, side_for
 from mynode.sql.plan.effects import is_safe, is_widening
 from mynode.sql.plan.expressions import (
     And,
@@ -80,7 +82,8 @@ def filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Que
     moving: list[Expression] = []
     staying: list[Expression] = []
     for part in conditions:
-        (staying if is_volatile(part) or (merges_equals and tells_equals_apart(part)) else moving).append(part)
+        may_move = may_pass(node, part) if is_volatile(part) else not (merges_equals and tells_equals_apart(part))
+        (moving if may_move else staying).append(part)
     match node:
         case plan.Filter(condition=Call() as lock) if lock.function is LOCK_PAGE:
             return _filter_above(node, conditions)
@@ -98,13 +101,13 @@ def filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Que
             on_result = [part for part in moving if node.column in columns_in(part)]
             below = [part for part in moving if node.column not in columns_in(part)]
             changed = replace(node, input=filtered(node.input, below)) if below else node
-            return _filter_above(changed, (*on_result, *staying))
+            return _below_join(changed, (*on_result, *staying))
         case plan.LookupJoin():  # LATERAL, or a function that returns rows
             left = frozenset(node.left.columns)
             below = [part for part in moving if columns_in(part) <= left]
             changed_join = replace(node, left=filtered(node.left, below)) if below else node
             return _filter_above(changed_join, [part for part in conditions if part not in below])
-        case plan.SetOperation(kind) if moving and (kind is plan.SetOperator.UNION or all(map(is_safe, moving))):
+        case plan.SetOperation(kind) if moving and (kind is plan.SetOperator.UNION or _are_plain(moving)):
             sides = [filtered(side, _renamed(moving, node.columns, side.columns)) for side in (node.left, node.right)]
             return _filter_above(replace(node, left=sides[0], right=sides[1]), staying)
         case plan.Project():
@@ -118,6 +121,22 @@ def filtered(node: plan.QueryNode, conditions: Sequence[Expression]) -> plan.Que
         case plan.FunctionRows() if node.narrow is not None:
             return _filter_above(narrowed(node, conditions), conditions)
     return _filter_above(node, conditions)
+
+
+def _are_plain(conditions: Sequence[Expression]) -> bool:
+    return all(is_safe(part) or is_volatile(part) for part in conditions)
+
+
+def _below_join(node: plan.Apply, conditions: Sequence[Expression]) -> plan.QueryNode:
+    """A sub-query of a volatile condition on one table moves to that table, with the conditions on its result."""
+    tests = [part for part in conditions if node.column in columns_in(part)]
+    join = node.input
+    if not isinstance(join, plan.Join) or (side := side_for(node, join, tests)) is None:
+        return _filter_above(node, conditions)
+    tested = _below_join(replace(node, input=side), tests)
+    join = replace(join, left=tested) if side is join.left else replace(join, right=tested)
+    rows = plan.Project(join, tuple(map(ColumnValue, node.columns)), node.columns)
+    return _filter_above(rows, [part for part in conditions if part not in tests])
 
 
 def tells_equals_apart(condition: Expression) -> bool:
@@ -149,11 +168,10 @@ def _filtered_below(
     below: list[Expression] = []
     for part in moving:
         may_move = columns_in(part) <= values.keys() and not would_swell(part, node)
-        changed = substitute(part, value_of) if may_move else None
-        if changed is None or is_volatile(changed):
-            staying.append(part)
+        if may_move and not any(is_volatile(values[column]) for column in columns_in(part)):
+            below += conjuncts(folded(substitute(part, value_of)))
         else:
-            below += conjuncts(folded(changed))
+            staying.append(part)
     if not below:
         return _filter_above(node, staying)
     return _filter_above(replace(node, input=filtered(node.input, below)), staying)
@@ -168,27 +186,37 @@ def _filtered_join(node: plan.Join, on: Sequence[Expression], where: Sequence[Ex
     to_left: list[Expression] = []
     to_right: list[Expression] = []
     staying: list[Expression] = []
+    above: list[Expression] = []
     moves_left = is_inner or node.kind is plan.JoinKind.SEMI
     for part in (part for condition in on for part in factored(condition)):
         used = columns_in(part)
-        movable = not is_volatile(part)
-        if movable and moves_left and used <= left_columns:
+        if is_volatile(part):
+            if is_inner and is_of_one_input(node, used):
+                (to_left if used <= left_columns else to_right).append(part)
+            elif node.kind is plan.JoinKind.LEFT and used and used <= right_columns:
+                to_right.append(part)
+            else:
+                (above if is_inner else staying).append(part)
+        elif moves_left and used <= left_columns:
             to_left.append(part)
             if not isinstance(part, Constant):
                 to_right += guards_among((part,))
-        elif movable and node.kind is not plan.JoinKind.FULL and used <= right_columns:
+        elif node.kind is not plan.JoinKind.FULL and used <= right_columns:
             to_right.append(part)
         else:
             staying.append(part)
-            if movable and moves_left and (of_left := implied(part, left_columns)) is not None:
+            if moves_left and (of_left := implied(part, left_columns)) is not None:
                 to_left += conjuncts(of_left)
-            if movable and node.kind is not plan.JoinKind.FULL and (of_right := implied(part, right_columns)):
+            if node.kind is not plan.JoinKind.FULL and (of_right := implied(part, right_columns)):
                 to_right += conjuncts(of_right)
-    above: list[Expression] = []
+    if above and not (to_right or is_filtered(node.right)):  # No join order could spare these conditions many rows.
+        to_left += (part for part in above if columns_in(part) and columns_in(part) <= left_columns)
+        above = [part for part in above if part not in to_left]
     for part in where:
-        is_left = node.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED) and columns_in(part) <= left_columns
-        (to_left if is_left else above).append(part)
-        if node.kind is plan.JoinKind.FULL and (of_sides := _on_each_side(part, node)):
+        used = columns_in(part)
+        is_left = node.kind in (plan.JoinKind.LEFT, *plan.ONE_SIDED) and used <= left_columns
+        (to_left if is_left and (used or not is_volatile(part)) else above).append(part)
+        if node.kind is plan.JoinKind.FULL and not is_volatile(part) and (of_sides := _on_each_side(part, node)):
             guards = guards_among(where)
             to_left += (*guards, of_sides[0])
             to_right += (*guards, of_sides[1])

@@ -19,6 +19,7 @@ from mynode.sql.optimizer.normalize.prune_columns import prune_columns
 from mynode.sql.optimizer.normalize.pull_up_projections import pull_up_projections
 from mynode.sql.optimizer.normalize.push_down_filters import push_down_filters
 from mynode.sql.optimizer.normalize.rule import apply_rules
+from mynode.sql.optimizer.normalize.share_constants import share_constants
 
 RULES: Final = (
     fold_constants,
@@ -27,6 +28,7 @@ RULES: Final = (
     or_to_in,
     outer_to_inner,
     push_down_filters,
+    share_constants,
     drop_empty,
     group_twice,
     join_arrays,

@@ -9,10 +9,8 @@ from msgspec.structs import replace
 
 from mynode.base.frozen import Frozen
 from mynode.sql import plan
-from mynode.sql.analysis.binding.folding import folded
-from mynode.sql.builtins.function import Function
+from mynode.sql.analysis.binding.subqueries import first_rows
 from mynode.sql.plan.expressions import (
-    Call,
     Constant,
     Expression,
     PlanColumn,
@@ -21,25 +19,12 @@ from mynode.sql.plan.expressions import (
     is_nullable,
     is_volatile,
 )
-from mynode.values.casts import MOST
 from mynode.values.types import BIGINT, NUMERIC, SHORT_TYPES
 lazy from mynode.sql.optimizer.single_rows import is_unique
 
 type Order = tuple[SortKey, ...]
 
 ONE: Final = Constant(1, BIGINT)
-
-
-def _first_rows(limit: int | None, offset: int | None) -> int | None:
-    return None if limit is None else min(max(limit, 0) + max(offset or 0, 0), MOST[BIGINT])
-
-
-_FIRST_ROWS: Final = Function("first_rows", (BIGINT, BIGINT), BIGINT, _first_rows, strict=False)
-
-
-def first_rows(limit: Expression, offset: Expression | None) -> Expression:
-    """The sum of a LIMIT and its OFFSET, which never fails."""
-    return limit if offset is None else folded(Call(_FIRST_ROWS, (limit, offset)))
 
 
 class Cut(Frozen):

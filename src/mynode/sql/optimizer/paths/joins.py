@@ -48,8 +48,9 @@ from mynode.sql.optimizer.paths.join_orders import JoinOrders
 from mynode.sql.optimizer.paths.keys import is_by_key
 from mynode.sql.optimizer.paths.plans import filter_of, most_rows, sorts_first
 from mynode.sql.optimizer.paths.relations import BETTER, Relation, Relations
+from mynode.sql.optimizer.paths.volatile_lookups import may_look_up, once_for_each_row
 from mynode.sql.optimizer.single_rows import has_one_row, is_one_to_one
-from mynode.sql.plan.effects import is_volatile, plan_is_volatile
+from mynode.sql.plan.effects import has_volatile_test, is_volatile, plan_is_volatile
 from mynode.sql.plan.expressions import (
     ColumnValue,
     Expression,
@@ -71,6 +72,8 @@ _FEWEST_RUNS: Final = 10
 _MOST_SORTED: Final = 1_000
 """More rows are not sorted in the hope that a join accepts the first. No budget counts the rows of a sort."""
 _MANY_INPUTS: Final = 30
+_LAST_RESORT: Final = 1e12
+"""The extra cost of a hash table that calls a volatile condition for all rows, although only some are wanted."""
 
 
 def join_relation(node: plan.QueryNode, relations: Relations) -> Relation:
@@ -171,7 +174,7 @@ def _keeps_each_row(step: Step) -> bool:
 class _Joins:
     """The relations of the sets of one graph, and the ways to join two of them."""
 
-    __slots__ = ("_lookups", "_relations", "_sets", "_varying", "graph", "orders")
+    __slots__ = ("_lookups", "_relations", "_sets", "_tested", "_varying", "graph", "orders")
 
     def __init__(self, node: plan.QueryNode, relations: Relations) -> None:
         self._relations = relations
@@ -182,6 +185,8 @@ class _Joins:
         joined = (at for at, each in enumerate(graph.inputs) if each.step is None or isinstance(each.step, plan.Join))
         self._varying = sum(1 << number for number in joined if is_repeated(graph.inputs[number].node))
         """The inputs that depend on an outer row."""
+        self._tested = sum(1 << number for number, each in enumerate(graph.inputs) if has_volatile_test(each.node))
+        """The inputs with a volatile condition."""
 
     def close(self) -> None:
         self._sets.clear()
@@ -238,10 +243,13 @@ class _Joins:
         parts, count = [each.condition for each in conditions], self.graph.rows(left | right)
         # In a sub-query, the hash table holds the side that is the same for all outer rows, and is built only once.
         if left & self._varying or not right & self._varying:
-            has_keys = any(_separates(each, left, right) for each in conditions)
-            yield _hash_join(plan.JoinKind.INNER, rows, self.relation(right).best(), parts, count, has_keys=has_keys)
+            has_keys, hashed = any(_separates(each, left, right) for each in conditions), self.relation(right).best()
+            cost, make = _hash_join(plan.JoinKind.INNER, rows, hashed, parts, count, has_keys=has_keys)
+            if choice.fraction < 1 and right & self._tested and not left & self._tested:
+                cost = Cost(cost.startup + _LAST_RESORT, cost.total + _LAST_RESORT, cost.rows)
+            yield cost, make
         if right.bit_count() == 1 and parts and choice.leaves_room_for_lookups(rows):
-            yield from self._lookup_joins(plan.JoinKind.INNER, rows, right.bit_length() - 1, parts, count)
+            yield from self._lookup_joins(plan.JoinKind.INNER, rows, right.bit_length() - 1, parts, count, choice)
 
     def dependent_ways(self, left: plan.QueryNode, number: int, choice: _Choice) -> Iterator[_Way]:
         """The joins of these rows with a dependent input."""
@@ -261,13 +269,24 @@ class _Joins:
                 has_keys = bool(_keys_and_rest(step.right, parts)[0])
                 yield _hash_join(kind, left, self._sets[1 << number].best(), parts, count, has_keys=has_keys)
                 if kind is not plan.JoinKind.FULL and choice.leaves_room_for_lookups(left):
-                    yield from self._lookup_joins(kind, left, number, parts, count)
+                    yield from self._lookup_joins(kind, left, number, parts, count, choice)
 
     def _lookup_joins(
-        self, kind: plan.JoinKind, left: plan.QueryNode, number: int, conditions: Sequence[Expression], count: float
+        self,
+        kind: plan.JoinKind,
+        left: plan.QueryNode,
+        number: int,
+        conditions: Sequence[Expression],
+        count: float,
+        choice: _Choice,
     ) -> Iterator[_Way]:
+        node = self.graph.inputs[number].node
+        is_tested = self._tested >> number & 1
+        if is_tested and not may_look_up(node, estimated_rows(left) * choice.fraction):
+            return
         if (key := (number, *map(id, conditions))) not in self._lookups:
-            self._lookups[key] = self._lookup(self.graph.inputs[number].node, conditions)
+            remembers = is_tested and not self._varying
+            self._lookups[key] = self._lookup(once_for_each_row(node) if remembers else node, conditions)
         if (found := self._lookups[key]) is not None:
             yield _lookup_join(kind, left, *found, count)
 

@@ -14,9 +14,10 @@ from operator import add, mul, sub
 from typing import Final
 
 from mynode.sql import plan
+from mynode.sql.analysis.binding.subqueries import first_rows
 from mynode.sql.builtins.function import Aggregate, Function
 from mynode.sql.optimizer.comparisons import comparisons
-from mynode.sql.optimizer.paths.goals import ALL_ROWS, ONE, Cut, Firsts, Goal, first_rows
+from mynode.sql.optimizer.paths.goals import ALL_ROWS, ONE, Cut, Firsts, Goal
 from mynode.sql.plan.effects import is_widening
 from mynode.sql.plan.expressions import (
     DEFAULT_FRAME,
