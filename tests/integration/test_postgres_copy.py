@@ -56,6 +56,41 @@ async def test_a_transaction_is_not_idle_during_a_copy(nursery, autojump_clock, 
         assert ("25P03" in await client.ask(run("SELECT 1"))) == (begin == "BEGIN")
 
 
+@pytest.mark.parametrize("has_trigger", [False, True])
+async def test_statement_timeout_limits_the_whole_copy(nursery, autojump_clock, has_trigger) -> None:
+    cluster = InProcessCluster(1, seed=1, nursery=nursery)
+    await cluster.start_all()
+    front = cluster.nodes[await cluster.leader()].front
+    async with connected(front) as client, connected(front) as other:
+        await client.ask(run("CREATE TABLE t (a int UNIQUE)", "SET statement_timeout = '5s'"))
+        if has_trigger:
+            await client.ask(run("CREATE FUNCTION f() RETURNS trigger AS 'BEGIN RETURN NEW; END' LANGUAGE plpgsql"))
+            await client.ask(run("CREATE TRIGGER f BEFORE INSERT ON t FOR EACH ROW EXECUTE FUNCTION f()"))
+
+        await client.send(BEGUN)
+        for row in range(3, 20):  # It fails although the data does not end.
+            await trio.sleep(0.4)
+            await client.send(message(b"d", b"%d\n" % row))
+        assert await client.replies() == ["G", "57014", "ZI"]
+
+        await other.ask(run("BEGIN"))
+        await other.ask(run("INSERT INTO t VALUES (2)"))
+        began = trio.current_time()
+        await client.send(BEGUN)
+        await trio.sleep(4)
+        await client.send(COPY_DONE)
+        assert await client.replies() == ["G", "57014", "ZI"]
+        assert trio.current_time() - began < 6, "a wait for a lock gets only the rest of the time"
+        await other.ask(run("ROLLBACK"))
+
+        await client.ask(run("BEGIN"))
+        for data in b"1\n", b"2\n":  # Each COPY of a transaction has the whole time.
+            await client.send(query("COPY t FROM STDIN") + message(b"d", data))
+            await trio.sleep(4)
+            await client.send(COPY_DONE)
+            assert await client.replies() == ["G", "COPY 1", "ZT"]
+
+
 async def test_long_rows_do_not_pile_up_if_the_node_takes_only_some(client, monkeypatch) -> None:
     await client.ask(
         run(

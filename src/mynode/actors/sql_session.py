@@ -43,6 +43,7 @@ from mynode.session.effects import (
     Answer,
     Backoff,
     CollectMarks,
+    CopyLimit,
     Emit,
     Limit,
     Lock,
@@ -99,7 +100,7 @@ class _Alone:
     a proposal then, raft is told to abandon the proposal, and its answer says what is known.
     """
 
-    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_setvals")
+    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_setvals", "_spent_ms")
 
     def __init__(self, job: RunAlone, services: Services) -> None:
         self._open = job.session
@@ -109,6 +110,7 @@ class _Alone:
         self._final: StatementReply | None = None
         self._setvals: dict[int, bytes] = {}
         self._limit_ms = job.session.limit_ms
+        self._spent_ms = 0.0
 
     async def run(self, job: RunAlone) -> None:
         opened, request, services = self._open, self._request, self._services
@@ -152,7 +154,7 @@ class _Alone:
     @property
     def _deadline(self) -> float:
         """The statement's deadline, given the limits of its client, its session and the node."""
-        return self._open.activity.started + min(self._request.timeout_ms, self._limit_ms) / 1000
+        return self._open.activity.started + min(self._request.timeout_ms, self._limit_ms - self._spent_ms) / 1000
 
     def _set_deadline(self) -> None:
         if self._interruption.reason is None:
@@ -285,6 +287,11 @@ class _Alone:
                     await opened.connection.put(reply)
                 finally:
                     opened.sending = None
+            case CopyLimit(spent_ms):
+                self._spent_ms = spent_ms
+                if trio.current_time() >= self._deadline:
+                    raise self._why_interrupted()
+                self._set_deadline()
             case Limit():
                 self._limit_ms = opened.limit_ms
                 self._set_deadline()

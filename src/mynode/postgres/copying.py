@@ -16,6 +16,8 @@ from functools import cached_property, partial
 from itertools import chain, islice
 from typing import Final
 
+import trio
+
 from mynode.base.copy_errors import GatheredLines, without_copied_row
 from mynode.base.errors import MyNodeError, ProtocolViolationError, QueryCanceledError
 from mynode.base.invariant import unreachable
@@ -43,6 +45,8 @@ from mynode.values.types import Category, Value
 lazy from mynode.postgres import by_column, copy_rejects, stored_rows
 
 ROWS_AT_ONCE: Final = 4_096
+_LONGEST_WAIT_S: Final = 1.0
+"""Rows that arrive slowly are inserted this often, so that the node can apply `statement_timeout`."""
 _LONGEST_SHOWN: Final = 100
 _HEADER_BYTES: Final = 5
 """What a message has besides its data."""
@@ -228,6 +232,7 @@ class _Insert:
         self._gathered = GatheredLines()
         self._declared = bound_types(tuple(each.oid for each in self._types)) if self._is_binary else ()
         self._waiting_bytes = 0
+        self._inserted_at = trio.current_time()
         self.count = self.excluded = 0
         self.rejects: copy_rejects.Rejects | None = None
         self._sifted = 0
@@ -260,6 +265,8 @@ class _Insert:
                     await self._insert()
             if self._is_binary or not rows:  # Starting an incomplete row would disable `plain_rows` for the next piece.
                 await self._take_rows()
+        if self._waiting and trio.current_time() > self._inserted_at + _LONGEST_WAIT_S:
+            await self._insert()
 
     def _is_full(self) -> bool:
         return len(self._waiting) >= ROWS_AT_ONCE or self._waiting_bytes >= MAX_APPEND_BYTES
@@ -332,6 +339,7 @@ class _Insert:
                 pass
         except StatementFailed as failed:
             raise self._located(failed.error) from None
+        self._inserted_at = trio.current_time()
         self._exchange.tell(completion.notices)
         await self._exchange.flush_if_large()
         self._gathered.add(completion.tag, self._lines[: completion.runs])

@@ -24,6 +24,12 @@ class Limit(Frozen):
     """The statement has found a stored `statement_timeout`, so `SessionData.limit_ms` has changed. Result: None."""
 
 
+class CopyLimit(Limit):
+    """The statement is a part of a COPY, which has used up so much of its `statement_timeout`. Result: None."""
+
+    spent_ms: float
+
+
 class Backoff(Frozen):
     """Waits for a short, random time before a retry; the time grows with each attempt. Result: None."""
 

@@ -30,7 +30,7 @@ from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten
 from mynode.mvcc.transaction import Transaction
 from mynode.session import group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
-from mynode.session.effects import Backoff, Emit, OpenView
+from mynode.session.effects import Backoff, CopyLimit, Emit, OpenView
 from mynode.session.runner import Runner, refuse_as_of
 from mynode.session.settings import Settings
 from mynode.session.state_changes import changes_of, with_changes
@@ -83,6 +83,8 @@ class ExplicitTransactions:
     ) -> Steps[Completion | None]:
         """A statement during a COPY; see `copying`. None if it runs like any other."""
         runner, deferral = self._runner, block.deferral
+        if deferral.copy_began is not None:
+            yield CopyLimit(max(1000 * (runner.now() - deferral.copy_began).total_seconds(), 0))
         if (gathered := deferral.gathered) is None or not copying.ends_copy(parsed):
             return copying.gather(runner, self._engine, request, parsed, block)
         with gathered.rows:

@@ -17,6 +17,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from datetime import datetime
 from typing import NamedTuple
 
 from msgspec import Struct, structs
@@ -46,6 +47,7 @@ class Deferral(Struct, eq=False):
     Attributes:
         notes: the values that violate each constraint, by its table and itself.
         is_copying, gathered: whether a COPY runs, and its rows that wait for its end; see `session.copying`.
+        copy_began: when the last COPY began.
         of_copy: like `ExecutionContext.kept`, for what all statements of that COPY share.
         descriptors: the transaction's open large objects. They are here because they, too, must be restored for a
             savepoint and for a statement that runs again. The mapping is replaced, never changed.
@@ -55,6 +57,7 @@ class Deferral(Struct, eq=False):
 
     notes: dict[tuple[RelationKey, ForeignKey | Index], set[Row]] = {}
     is_copying: bool = False
+    copy_began: datetime | None = None
     of_copy: dict[object, object] = {}
     gathered: Gathered | None = None
     descriptors: Mapping[int, Descriptor] = {}

@@ -205,6 +205,8 @@ def set_constraints(node: plan.SetConstraints) -> Execute:
         # Only names are looked up in all tables. A COPY gives none, so it survives other changes of the schema.
         catalog = context.objects().catalog if node.names else context.unrecorded_catalog()
         deferred_checks.set_constraints(context.deferral, node.names, deferred=node.deferred, catalog=catalog)
+        if node.names == () and node.deferred:
+            context.deferral.copy_began = context.present()
         return Completion(
             "SET CONSTRAINTS", -1, notices=deferred_checks.settle(context.deferral, context, at_end=False)
         )
