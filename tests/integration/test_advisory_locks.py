@@ -5,11 +5,13 @@ from dataclasses import replace
 import pytest
 import trio
 
+from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_READ_SET_ITEMS
 from mynode.mvcc import readset
 from mynode.raft.messages import ForwardProposals
 from mynode.session.backends import Backend
 from mynode.session.state import EMPTY_STATE
+from mynode.verification.simulation.in_process import SqlClient
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import users
@@ -130,15 +132,15 @@ async def test_a_holder_that_was_paused_cannot_commit(nursery, autojump_clock, p
         assert await other("SELECT id FROM t") == [1]
 
 
-@pytest.mark.parametrize("locks", [1, READ_SET_ITEMS + 1])
+@pytest.mark.parametrize(("locks", "released"), [(1, "all"), (READ_SET_ITEMS + 1, "all"), (READ_SET_ITEMS + 1, "last")])
 async def test_a_commit_that_arrives_after_its_locks_were_released_is_turned_away(
-    nursery, autojump_clock, monkeypatch, locks
+    nursery, autojump_clock, monkeypatch, locks, released
 ):
-    for module in ("transactions.advisory", "mvcc.readset"):
-        monkeypatch.setattr(f"mynode.{module}.MAX_READ_SET_ITEMS", READ_SET_ITEMS)
+    monkeypatch.setattr(readset, "MAX_READ_SET_ITEMS", READ_SET_ITEMS)
     monkeypatch.setattr(readset, "_SMALL_BYTES", READ_SET_ITEMS * readset._ITEM_OVERHEAD_BYTES)
-    async with users(nursery, *TABLE) as (cluster, (other, holder, _)):
-        assert await holder(f"SELECT count(pg_advisory_lock(n)) FROM generate_series(1, {locks}) AS n") == [locks]
+    async with users(nursery, *TABLE) as (cluster, (other, follower, _)):
+        holder = SqlClient(cluster.nodes[follower.node])
+        await holder.execute(f"SELECT count(pg_advisory_lock(n)) FROM generate_series(1, {locks}) AS n")
         leader, late = cluster.nodes[other.node], []
         receive = leader.receive
 
@@ -148,10 +150,15 @@ async def test_a_commit_that_arrives_after_its_locks_were_released_is_turned_awa
 
         with monkeypatch.context() as patch:
             patch.setattr(leader, "receive", hold_back)
-            with trio.move_on_after(1):
-                await holder("INSERT INTO t VALUES (2, 0)")
-            holder.session.close()
-            assert await other("SELECT pg_advisory_lock(1)", "SELECT id FROM t") == [1]
+            if released == "all":
+                with trio.move_on_after(1):
+                    await holder.execute("INSERT INTO t VALUES (2, 0)")
+                holder.connection.close()
+            else:
+                with pytest.raises(MyNodeError, match="may still be applied"):
+                    await holder.execute("INSERT INTO t VALUES (2, 0)", timeout_s=1)
+                assert await holder.execute(f"SELECT pg_advisory_unlock({locks})") == [(True,)]
+            assert await other(f"SELECT pg_advisory_lock({locks})", "SELECT id FROM t") == [1]
         receive(*late[0])
         await trio.sleep(1)
         assert await other("SELECT id FROM t") == [1]

@@ -194,6 +194,8 @@ MAX_COPIED_LOCKS: Final = 2_000
 """Once a transaction has so many writes, its COPY takes no locks for new rows; see `transactions.loads`."""
 MAX_ADVISORY_LOCKS: Final = 20_000
 """For all sessions of a node together, so that it can declare them in one message."""
+FENCED_LOCKS_BYTES: Final = 32 * MAX_ADVISORY_LOCKS
+"""A commit names all advisory locks of its session, beside its read set."""
 MAX_LISTED_LOCKS: Final = 50_000
 """Rows of `pg_locks`."""
 LOCKS_PER_REQUEST: Final = 2_048
@@ -403,7 +405,7 @@ in the log, for followers that were away for a short time."""
 invariant(MAX_KEY_BYTES < MAX_TRANSACTION_BYTES < MAX_REQUEST_FRAME_BYTES, "a key fits an entry, an entry a frame")
 invariant(2 * MAX_KEY_BYTES < MAX_READ_SET_BYTES // 2, "a range fits a coarsened read set")
 invariant(
-    MAX_READ_SET_BYTES + MAX_STORED_RESULT_BYTES < MAX_TRANSACTION_BYTES,
+    MAX_READ_SET_BYTES + FENCED_LOCKS_BYTES + MAX_STORED_RESULT_BYTES < MAX_TRANSACTION_BYTES,
     "a read set and a result fit a transaction",
 )
 invariant(BATCH_READS + SHORT_TRANSACTION_READS < MAX_READ_SET_ITEMS, "the reads of a batch of small jobs stay precise")

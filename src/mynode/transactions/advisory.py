@@ -7,8 +7,7 @@ not go unnoticed. Each node therefore has a *revocation record* in the replicate
 2. A session's locks count only while the record is unchanged since before it asked for them. A fresh view shows this
    after each grant, each statement looks at its own view, and each commit reads the record.
 3. A node that does not hear from a leader ends its holders' connections, before a leader would write the record.
-4. The gate turns a holder's commit away if it arrives after the locks were released. It checks the first
-   `MAX_READ_SET_ITEMS` of them.
+4. The gate turns a holder's commit away if it arrives after the locks were released.
 
 Rule 3 needs clocks that run, so a paused node can break it. The others need no clock.
 
@@ -26,7 +25,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Version
-from mynode.base.limits import MAX_CARRIED_LOCKS, MAX_READ_SET_ITEMS
+from mynode.base.limits import MAX_CARRIED_LOCKS
 from mynode.base.sql_errors import AdvisoryLocksLostError
 from mynode.base.tape import Tape
 from mynode.mvcc.keyspace import FIRST_DATABASE, DatabaseId, advisory_prefix, revocation_key
@@ -297,7 +296,7 @@ class AdvisoryLocks:
         """Let the transaction commit only while the session has its locks. Raises the error of `check`."""
         if self.since is not None and (keys := self._keys()):
             self.check(transaction.view)
-            named = revocation_key(self._node), *sorted(keys)[:MAX_READ_SET_ITEMS]
+            named = revocation_key(self._node), *sorted(keys)
             transaction.reads.keys.update(dict.fromkeys(named))  # `add_key` could hide them from the gate in ranges.
 
     def run_again(self) -> None:

@@ -17,6 +17,7 @@ from mynode.base.errors import MyNodeError, NodeBusyError, NoQuorumError, Outcom
 from mynode.base.ids import LogIndex, NodeId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import (
+    FENCED_LOCKS_BYTES,
     KIB,
     MAX_READ_SET_BYTES,
     MAX_STORED_RESULT_BYTES,
@@ -39,7 +40,9 @@ from mynode.mvcc.writeset import Write, WriteSet, encoded_bytes
 from mynode.transactions.effects import OpenView, Steps, open_view, propose_command
 from mynode.values.portions import portions
 
-_MOST_AT_ONCE_BYTES: Final = MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - MAX_STORED_RESULT_BYTES - KIB
+_MOST_AT_ONCE_BYTES: Final = (
+    MAX_TRANSACTION_BYTES - MAX_READ_SET_BYTES - FENCED_LOCKS_BYTES - MAX_STORED_RESULT_BYTES - KIB
+)
 """Writes of this size fit into one entry, whatever the transaction has read and returns."""
 _TRIES: Final = 3
 
