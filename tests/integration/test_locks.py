@@ -338,6 +338,7 @@ async def test_a_race_gives_the_error_of_its_constraint(nursery, autojump_clock,
 
 MERGE = "MERGE INTO t USING (VALUES ({})) s (id) ON {} WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (4)"
 UPSERT = "WITH u AS (UPDATE t SET n = 0 WHERE id = 4 RETURNING 1) INSERT INTO t SELECT 4 WHERE NOT EXISTS (TABLE u)"
+BOTH_MATCH = "UPDATE t SET n = 10 + id WHERE id < 3; INSERT INTO t VALUES (4, 2)"
 RECHECKS = [
     ("UPDATE t SET n = n + 10", "DELETE FROM t WHERE n = 20 RETURNING id", []),
     ("UPDATE t SET n = n + 10", "DELETE FROM t WHERE n + 0 BETWEEN 20 AND 30 RETURNING n", [30]),
@@ -349,6 +350,12 @@ RECHECKS = [
     ("UPDATE t SET n = n + 1", "UPDATE t SET n = n + (SELECT sum(n) FROM t) WHERE id = 1 RETURNING n", [71]),
     ("UPDATE t SET n = n + 1", "SELECT n FROM t WHERE n % 30 <> 11 ORDER BY id LIMIT 1 FOR UPDATE", [21]),
     ("UPDATE t SET n = 1 WHERE id = 1; INSERT INTO t VALUES (0, 0)", "SELECT n FROM t WHERE id < 2 FOR SHARE", [1]),
+    (BOTH_MATCH, "SELECT id FROM t WHERE n / 10 = 1 AND id NOT IN (SELECT n FROM t) FOR UPDATE", [1]),
+    (
+        BOTH_MATCH,
+        "WITH d AS (DELETE FROM t WHERE n / 10 = 1 AND id NOT IN (SELECT n FROM t) RETURNING id) TABLE d",
+        [1],
+    ),
     ("UPDATE t SET id = 7 WHERE id = 1", "UPDATE t SET n = 11 WHERE n = 10 RETURNING id", [7]),
     ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (4, 10)", "DELETE FROM t WHERE n = 10 RETURNING id", []),
     ("DELETE FROM t WHERE id = 1; INSERT INTO t VALUES (1, 11)", "DELETE FROM t WHERE id = 1 RETURNING n", []),

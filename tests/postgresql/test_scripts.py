@@ -37,6 +37,7 @@ def answered(text, ask):
 @pytest.mark.parametrize("path", sorted(SCRIPTS.glob("*.sql")), ids=lambda path: path.stem)
 def test_the_answers_are_those_of_postgresql(path):
     session, text = SessionDatabase().session(), path.read_text("utf-8")
+    session.can_wait = True
     assert answered(text, lambda sql: ask_mynode(session, sql)) == text
 
 

@@ -16,7 +16,7 @@ A statement also waits for whatever else decides its answer, although it does no
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Iterable, Mapping, Sequence, Set
+from collections.abc import Callable, Hashable, Iterable, Mapping, Sequence, Set
 from contextlib import AbstractContextManager
 from typing import TYPE_CHECKING, Final, Protocol, TypeAlias
 
@@ -27,6 +27,7 @@ from mynode.base.limits import MAX_ROW_LOCKS
 from mynode.base.pausing import with_pauses
 from mynode.mvcc.keyspace import COUNTERS, ROWS, TABLE_BYTES, crowded, table_of
 from mynode.mvcc.recheck import Recheck
+from mynode.mvcc.side_effects import SideEffects
 from mynode.mvcc.view import ReadView
 
 if TYPE_CHECKING:
@@ -154,10 +155,12 @@ class Scopes(Protocol):
     Attributes:
         is_eager: whether each statement that may need locks must run in a `waiting` block.
         refused: the keys for which a NOWAIT has failed in such a block.
+        side_effects: those of the statement, once this run has reached one.
     """
 
     is_eager: bool
     refused: list[bytes]
+    side_effects: SideEffects | None
 
     def begin(self, transaction: Transaction, *, catches_waits: bool) -> Transaction:
         """A subtransaction begins; `catches_waits` if it handles errors that end a wait. The result is for `end`."""
@@ -176,6 +179,9 @@ class Scopes(Protocol):
 
     def waiting(self, transaction: Transaction) -> AbstractContextManager[None]:
         """A block that waits at its end for the locks that were noted in it. Raises the errors of a wait."""
+
+    def once[T](self, transaction: Transaction, subject: Hashable, arguments: object, perform: Callable[[], T]) -> T:
+        """Perform a side effect; see `mvcc.side_effects`. Raises the errors of a wait. The run may end here."""
 
 
 class LockNotes(Struct):
@@ -204,6 +210,7 @@ class LockNotes(Struct):
         builds_online: whether the session builds an index of a big table in batches, while others write to it.
         are_ignored: whether nobody will ask for these locks, as for a plain query in a transaction.
         is_read_only: whether a routine or `set_config` has made the transaction READ ONLY during the statement.
+        is_trial: whether it runs only to choose an error, and so must have no side effects.
         is_copy: whether it inserts rows of a COPY.
         loaded: the tables that earlier statements have made loaded; see `transactions.loads`.
         statements: how many statements have begun; functions and triggers run more than one.
@@ -235,6 +242,7 @@ class LockNotes(Struct):
     builds_online: bool = False
     are_ignored: bool = False
     is_read_only: bool = False
+    is_trial: bool = False
     is_copy: bool = False
     loaded: Set[bytes] = frozenset()
     statements: int = 0

@@ -12,15 +12,19 @@ For example, `DELETE FROM t WHERE n = 10` waits for a transaction that turns the
 deletes nothing: the second row no longer matches, and the first did not match in the snapshot. A row stays
 the same row if it gets another key, and a new row at its old key is another one (`mvcc.row_versions`).
 
+With `LIMIT 1 FOR UPDATE`, the statement may need other rows now. If such a row has changed too, nothing says whether it
+matched in the snapshot. The statement then takes a new snapshot, as if it had arrived after the wait.
+
 Everything that is validated comes from the newest view. So the snapshot can change an answer, but cannot break a
 constraint or lose the update of a row.
 """
 
 from __future__ import annotations
 
-from collections.abc import Container
+from collections.abc import Iterable, Set
 
 from mynode.base.frozen import Frozen
+from mynode.mvcc.keyspace import ROWS
 from mynode.mvcc.row_versions import key_at
 from mynode.mvcc.view import ReadView
 
@@ -29,12 +33,13 @@ class Recheck(Frozen):
     """The snapshot of a statement that runs again.
 
     Attributes:
-        chosen: the keys that it has changed in its snapshot. None if it may need other rows now, as with
-            `LIMIT 1 FOR UPDATE`.
+        chosen: the keys that its earlier runs have changed or locked, as they were in its snapshot.
+        is_settled: whether it can need no other rows.
     """
 
     snapshot: ReadView
-    chosen: Container[bytes] | None
+    chosen: Set[bytes] = frozenset()
+    is_settled: bool = False
 
     def admits(self, key: bytes, newest: ReadView) -> bool:
         """Whether the statement may change or lock this row of the newest view."""
@@ -42,4 +47,10 @@ class Recheck(Frozen):
         if record is None or record[1] is None or record[0] <= self.snapshot.version:
             return True
         before = key_at(newest, key, self.snapshot.version)
-        return before is not None and (self.chosen is None or before in self.chosen)
+        return before is not None and (not self.is_settled or before in self.chosen)
+
+    def has_unproven(self, keys: Iterable[bytes], newest: ReadView) -> bool:
+        """Whether one of these rows has changed since the snapshot, and is not known to have matched there."""
+        since = self.snapshot.version
+        earlier = (key_at(newest, key, since) for key in newest.tree.newer(keys, since) if key[:1] == ROWS)
+        return any(key is not None and key not in self.chosen for key in earlier)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Sequence, Set
+from collections.abc import Callable, Hashable, Iterable, Iterator, Sequence, Set
 from contextlib import contextmanager
 from typing import Any, TypeAlias
 
@@ -10,7 +10,7 @@ from msgspec import Struct, field, structs
 
 from mynode.base.ids import Version
 from mynode.base.pausing import pause_if_due, with_pauses
-from mynode.base.sql_errors import ReadOnlyTransactionError
+from mynode.base.sql_errors import ReadOnlyTransactionError, SerializationFailureError
 from mynode.mvcc.chunks import WriteChunk, is_ascending, merged
 from mynode.mvcc.decoded import Decoder, Run
 from mynode.mvcc.events import Events
@@ -151,6 +151,13 @@ class Transaction(Struct, eq=False):
         self.notes.add(other.notes)
         if other._reads:
             self._reads.add_all(other._reads)
+
+    def once[T](self, subject: Hashable, arguments: object, perform: Callable[[], T]) -> T:
+        """Perform a side effect that no rollback undoes, however often the statement runs; see `Scopes.once`."""
+        if self.notes.is_trial:
+            raise SerializationFailureError("a trial run cannot have side effects")
+        scopes = self.notes.scopes
+        return perform() if scopes is None else scopes.once(self, subject, arguments, perform)
 
     def recorded_events(self) -> Events | None:
         """Call this before each change of rows. None unless a logical slot needs the transaction's events.

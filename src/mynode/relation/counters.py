@@ -18,6 +18,7 @@ from __future__ import annotations
 
 from collections.abc import Callable
 from dataclasses import astuple, dataclass, replace
+from functools import partial
 from typing import Final, Protocol
 
 import msgpack
@@ -27,6 +28,7 @@ from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, LARGEST_
 from mynode.base.pausing import borrowed
 from mynode.base.sql_errors import SequenceLimitError
 from mynode.base.tape import Tape
+from mynode.mvcc.side_effects import SideEffects
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.relation.counter_records import (
@@ -163,7 +165,8 @@ class Numbers:
         """The next number of the sequence. Raises `SequenceLimitError`, or the errors of `NumberSource.ask`."""
         key, writes = counter_key(sequence.counter), transaction.writes
         if (own := writes.values.get(key)) is None:
-            number = self._take(sequence)
+            scopes = transaction.notes.scopes
+            number = self._take(sequence, None if scopes is None else scopes.side_effects)
         else:
             count: int = msgpack.unpackb(own)
             if (found := sequence.number(count)) is None:
@@ -181,13 +184,16 @@ class Numbers:
 
         Ids from the catalog's own counter are smaller.
         """
-        return self._take(_IDS, is_shared=True)
+        return self._take(_IDS, None, is_shared=True)
 
     def take_oid(self) -> int:
         """An oid for a large object. It may be in use, because clients can choose oids and the numbers wrap around."""
-        return self._take(_OIDS, is_shared=True)
+        return self._take(_OIDS, None, is_shared=True)
 
-    def _take(self, sequence: Sequence, *, is_shared: bool = False) -> int:
+    def _take(self, sequence: Sequence, effects: SideEffects | None, *, is_shared: bool = False) -> int:
+        if effects is not None:
+            draw = partial(effects.draw, sequence.counter, partial(self._take_new, sequence, is_shared))
+            return draw() if self._tape is None else self._tape.value(sequence.counter, draw)
         if self._tape is None:
             return self._take_new(sequence, is_shared)
         return self._tape.value(sequence.counter, lambda: self._take_new(sequence, is_shared))
@@ -251,12 +257,15 @@ class Numbers:
             return self._ask_state(request)
         return SequenceState(*self._tape.value(f"state {sequence.counter}", lambda: astuple(self._ask_state(request))))
 
-    def store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
+    def store(self, sequence: Sequence, state: SequenceState | None, transaction: Transaction) -> SequenceState:
         """See `WriteState`. The leader must keep the sequence."""
+        store = partial(self._store, sequence, state)
+        if state is not None:
+            store = partial(transaction.once, sequence.counter, state, store)
         if self._tape is None:
-            return self._store(sequence, state)
+            return store()
         kind = f"setval {sequence.counter} {state}"
-        return SequenceState(*self._tape.effect(kind, lambda: astuple(self._store(sequence, state))))
+        return SequenceState(*self._tape.effect(kind, lambda: astuple(store())))
 
     def _store(self, sequence: Sequence, state: SequenceState | None) -> SequenceState:
         try:

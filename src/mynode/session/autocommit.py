@@ -55,6 +55,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.keyspace import CATALOG, COUNTERS
+from mynode.mvcc.side_effects import SideEffects
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.indexes import IndexTooBigError
@@ -100,6 +101,7 @@ class Write:
         touched: where its last attempt has read and written, if that attempt lost a conflict.
         runs: how often this session has run it.
         builds: the indexes that it has built online so far.
+        side_effects: those of its attempts.
     """
 
     request: StatementRequest
@@ -109,6 +111,7 @@ class Write:
     touched: Collection[bytes] = ()
     runs: int = 0
     builds: list[index_build.IndexBuild] = field(default_factory=list)
+    side_effects: SideEffects = field(default_factory=SideEffects)
 
     @property
     def is_retry(self) -> bool:
@@ -365,7 +368,7 @@ class Autocommit:
         transaction = coordinator.transaction
         answer: Collected | SqlError
         try:
-            coordinator.skips_locks = is_first
+            coordinator.skips_locks, coordinator.side_effects = is_first, write.side_effects
             answer = yield from runner.locked(coordinator, partial(self._run, write, coordinator))
         except IndexTooBigError as needed:
             runner.data.locks.release_all()

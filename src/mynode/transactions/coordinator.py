@@ -7,6 +7,7 @@
         no    undo it, keep the locks, move to that view, and run it again
 
 Only the rewrite of a table takes its lock first (`Scopes.lock_first`), since running it twice would take too long.
+And a run gets its locks so far before a side effect that it could not undo (`mvcc.side_effects`).
 
 | level                  | view                           | may move to a newer one    | validated at COMMIT |
 |------------------------|--------------------------------|----------------------------|---------------------|
@@ -32,6 +33,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Set
 from dataclasses import replace
 from enum import Enum
+from functools import partial
 from itertools import chain
 from operator import itemgetter
 from types import NoneType
@@ -66,6 +68,7 @@ from mynode.mvcc.locks import ACCESS_SHARE, NOWAIT, Locks, Modes, Predicate
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.recheck import Recheck
 from mynode.mvcc.retention import watermark
+from mynode.mvcc.side_effects import SideEffects
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
@@ -93,6 +96,8 @@ _OF_VALUES: Final = "22", "23"
 """The classes of the errors that are about values and rows. Any other error may be due to any part of the catalog."""
 _GUARDS_COMPARED: Final = 16
 """A guard of whole tables is not kept if one of so many before it says the same."""
+_LOCKS_PER_EFFECT: Final = 256
+"""A run with more locks is not validated before each of its side effects, since that would take quadratic time."""
 _NO_TABLES: Final = frozenset[bytes]()
 _table_of_use: Final = itemgetter(0)
 
@@ -125,6 +130,7 @@ class _Runs(Struct):
     Attributes:
         savepoint, mark: where the statement began, in the write set and in `HeldLocks`.
         is_first_write: whether its transaction had written nothing before.
+        side_effects: None until a run reaches one, unless the coordinator has them.
         busy: the rows that others were found to hold, for NOWAIT and SKIP LOCKED, as of the version `busy_since`.
         count, restarts: how many runs there were, and how many of them found their rows changed.
         recheck: what the next run keeps of the first snapshot.
@@ -135,6 +141,7 @@ class _Runs(Struct):
     savepoint: int
     mark: int
     is_first_write: bool
+    side_effects: SideEffects | None
     busy: set[bytes] = set()
     busy_since: Version = 0
     count: int = 0
@@ -168,6 +175,13 @@ class _Run[T](Struct):
         return self.answer[0]
 
 
+class _Stopped(Exception):
+    """Ends a run before a side effect, because it has found a lock busy or is outdated. No handler catches it."""
+
+    def __init__(self, run: _Run[Any], needs: Needs, granted: ReadView | Busy) -> None:
+        self.run, self.needs, self.granted = run, needs, granted
+
+
 def serialization_failure(level: Level, why: str = "concurrent update") -> SerializationFailureError:
     """The error for a transaction that cannot continue at its level."""
     hint = "Run the whole transaction again; it may then succeed."
@@ -192,6 +206,7 @@ class Coordinator:
         may_move: false while open cursors read the view of a SERIALIZABLE transaction.
         skips_locks: whether small plain writes leave their locks to the gate. Only at SERIALIZABLE.
         is_explicit: whether it began with BEGIN. Otherwise a statement that only reads waits for no LOCK TABLE.
+        side_effects: outside a transaction block, those of the earlier attempts at its only statement.
 
     Invariant: a statement that raises leaves no writes and no locks behind.
     """
@@ -212,6 +227,7 @@ class Coordinator:
         "level",
         "locks",
         "may_move",
+        "side_effects",
         "skips_locks",
         "transaction",
     )
@@ -230,6 +246,7 @@ class Coordinator:
         self._advisory = advisory
         self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
         self.is_explicit = False
+        self.side_effects: SideEffects | None = None
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
         self._large: Set[bytes] = frozenset()
@@ -305,7 +322,7 @@ class Coordinator:
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            result = yield from self._run_until_valid(work, _Runs(savepoint, mark, not writes))
+            result = yield from self._run_until_valid(work, _Runs(savepoint, mark, not writes, self.side_effects))
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
         except BaseException:
@@ -326,10 +343,18 @@ class Coordinator:
                 self._undo(runs)
                 yield from self._lock_first(first.locks, runs)
                 continue
+            except _Stopped as stopped:
+                self._undo(runs)
+                yield from self._after_stop(work, stopped, runs)
+                continue
             if run.is_plain and not self._gains_from_locks(run):
                 return self._without_locks(run, runs, run.written)
 
             kept = self._needs_of_run(run, runs)
+            if runs.recheck is not None and _has_unproven_rows(run, kept):
+                self._undo(runs)
+                runs.recheck = None
+                continue
             needs, only_tries = run.routines.with_undone(kept), run.routines.is_scoped and not runs.is_eager
             try:
                 granted = (yield from self._acquire(run.statement, needs, not only_tries)) or runs.newest
@@ -362,6 +387,35 @@ class Coordinator:
             if self.level is not Level.REPEATABLE_READ:
                 self.move_to(granted)
 
+    def _catch_up(self, runs: _Runs, routines: RoutineLocks, so_far: Transaction) -> SideEffects:
+        """See `routine_locks.CatchUp`. Raises `_Stopped`, or the errors of `Lock`."""
+        written = self.transaction.writes.written_since(runs.savepoint, self._large)
+        run = _Run(so_far, routines, (None,), has_failed=True, written=written, is_plain=False)
+        routines.has_waited, is_first = True, routines.side_effects is None
+        needs = routines.with_undone(self._needs_of_run(run, runs))
+        granted = in_place(self._acquire(so_far, needs, runs.is_eager or not routines.is_scoped))
+        if isinstance(granted, Busy):
+            raise _Stopped(run, needs, granted)
+        if is_first and self.skips_locks:  # Nothing has confirmed the view of a first attempt yet.
+            granted = in_place(open_view(OpenFreshView()))
+        routines.newest = newest = granted or routines.newest or runs.newest
+        if newest is not None and not self._is_valid(run, needs, newest, runs.restarts):
+            raise _Stopped(run, needs, newest)
+        routines.unchecked = max(len(needs.locks), len(written)) // _LOCKS_PER_EFFECT
+        runs.side_effects = runs.side_effects or SideEffects()
+        if is_first:
+            runs.side_effects.begin_run()
+        return runs.side_effects
+
+    def _after_stop[T](self, work: Callable[[Transaction], T], stopped: _Stopped, runs: _Runs) -> Steps[None]:
+        routines = stopped.run.routines
+        routines.finish(None)
+        if isinstance(stopped.granted, Busy):
+            runs.newest, has_only_tried = routines.newest or runs.newest, routines.is_scoped and not runs.is_eager
+            yield from self._get_around(stopped.granted, stopped.needs, runs, has_only_tried=has_only_tried)
+        else:
+            self._restart(work, stopped.run, runs, stopped.needs, stopped.granted)
+
     def _undo(self, runs: _Runs) -> None:
         self.transaction.writes.rollback_to(runs.savepoint)
 
@@ -370,7 +424,10 @@ class Coordinator:
         while True:
             statement = self._begin_run(runs)
             notes = statement.notes
-            routines = RoutineLocks(self.locks, self._needs_of_part, self._committed_catalog, is_eager=runs.is_eager)
+            catch_up = partial(self._catch_up, runs)
+            routines = RoutineLocks(
+                self.locks, self._needs_of_part, self._committed_catalog, catch_up, is_eager=runs.is_eager
+            )
             notes.scopes = routines
             answer = _answer(work, statement)
             routines.finish(answer)
@@ -406,7 +463,7 @@ class Coordinator:
             statement,
             run.written,
             self._committed_catalog(statement),
-            {} if run.routines.is_scoped else locks.held,
+            {} if run.routines.is_scoped or run.routines.has_waited else locks.held,
             escalates=runs.restarts >= _RUNS_WITH_ROW_LOCKS,
             large=self._large,
             loaded=self._loaded,
@@ -470,7 +527,7 @@ class Coordinator:
         It must ask if it may have to wait for more than the rows that it writes, which is all that the gate sees.
         """
         statement, written, notes = run.statement, run.written, run.statement.notes
-        if run.has_failed or run.routines.is_timed or run.routines.has_undone:
+        if run.has_failed or run.routines.is_timed or run.routines.has_undone or run.routines.has_waited:
             return True
         if not 0 < len(written) <= OPTIMISTIC_WRITES or self.transaction.writes.spill is not None:
             return True
@@ -625,6 +682,7 @@ class Coordinator:
         if self.keeps_view and not is_deleted and self._reads_hold(newest):
             trial = self.transaction.for_statement(frozenset())
             trial.see(newest)
+            trial.notes.is_trial = True
             if isinstance(
                 answer := _answer(work, trial),
                 (UniqueViolationError, ExclusionViolationError, ForeignKeyViolationError),
@@ -800,8 +858,17 @@ def _recheck(statement: Transaction, needs: Needs, newest: ReadView, *, has_fail
     for key in newest.tree.newer(with_pauses(reads.keys), snapshot.version) if notes.is_merge else ():
         if key[:1] == ROWS and snapshot.get(key) is not None:
             return None
-    is_settled = not (has_failed or notes.is_explicit or notes.is_compound)
-    return notes.recheck or Recheck(snapshot, reads.keys if is_settled else None)
+    if (earlier := notes.recheck) is None:
+        return Recheck(snapshot, reads.keys.keys(), not (has_failed or notes.is_explicit or notes.is_compound))
+    return earlier if earlier.is_settled else Recheck(snapshot, earlier.chosen | reads.keys.keys())
+
+
+def _has_unproven_rows(run: _Run[Any], needs: Needs) -> bool:
+    """Whether a run that has kept its snapshot may have used a row that matches only in its newest version."""
+    recheck = run.statement.notes.recheck
+    if recheck is None or recheck.is_settled:
+        return False
+    return needs.has_whole_tables() or recheck.has_unproven(with_pauses(needs.guard.reads.keys), run.statement.view)
 
 
 def _answer[T](work: Callable[[Transaction], T], statement: Transaction) -> tuple[T] | SqlError:

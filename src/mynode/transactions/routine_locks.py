@@ -15,7 +15,7 @@ locks are released by the end of the statement, and COMMIT validates none of the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
 from contextlib import contextmanager
 
 from msgspec.structs import replace
@@ -23,8 +23,9 @@ from msgspec.structs import replace
 from mynode.base.pausing import in_place, with_pauses
 from mynode.base.sql_errors import DeadlockError, LockNotAvailableError, SerializationFailureError, SqlError
 from mynode.mvcc.keyspace import INDEXES, ROWS, TABLE_BYTES, table_of
-from mynode.mvcc.locks import ACCESS_EXCLUSIVE, FOR_NO_KEY_UPDATE, Locks, covers
+from mynode.mvcc.locks import ACCESS_EXCLUSIVE, FOR_NO_KEY_UPDATE, LockNotes, Locks, covers
 from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.side_effects import SideEffects
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
@@ -35,6 +36,8 @@ from mynode.transactions.needed_locks import Needs, shared_tables
 
 type NeedsOf = Callable[[Transaction, Mapping[bytes, bytes | None]], Needs]
 """`needs_of` for a part of a statement, and what it has written."""
+type CatchUp = Callable[[RoutineLocks, Transaction], SideEffects]
+"""Gets the locks that a run needs so far, and validates it. Returns the side effects of its statement."""
 
 
 class LocksFirst(Exception):
@@ -51,23 +54,37 @@ class RoutineLocks:
         is_eager, is_scoped: see above.
         is_timed: whether a scoped statement has a `lock_timeout`, so that its locks cannot be left to COMMIT.
         newest: the view of the last grant of an eager run.
+        has_waited: whether the run itself may have taken locks: it is eager, or has reached a side effect.
         is_outdated: whether an eager run has found a row changed when it got its lock.
         busy: the rows that an eager run has found locked, and that the next run must skip.
+        side_effects: see `Scopes`.
+        unchecked: how many side effects may follow without another `CatchUp`.
     """
 
     __slots__ = (
-        "_catalog", "_catchers", "_locks", "_needs_of", "_timeout_ms", "_undone",
-        "busy", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest", "refused",
+        "_catalog", "_catch_up", "_catchers", "_locks", "_needs_of", "_outer", "_timeout_ms", "_undone",
+        "busy", "has_waited", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest", "refused",
+        "side_effects", "unchecked",
     )  # fmt: skip
 
     def __init__(
-        self, locks: HeldLocks, needs_of: NeedsOf, catalog: Callable[[Transaction], Catalog], *, is_eager: bool
+        self,
+        locks: HeldLocks,
+        needs_of: NeedsOf,
+        catalog: Callable[[Transaction], Catalog],
+        catch_up: CatchUp,
+        *,
+        is_eager: bool,
     ) -> None:
         self._locks, self._needs_of, self._catalog = locks, needs_of, catalog
         self._timeout_ms = locks.timeout_ms
-        self._catchers = 0
+        self._catch_up: CatchUp | None = catch_up
+        self._catchers = self.unchecked = 0
+        self._outer: tuple[Transaction, ...] = ()
+        """The notes that open blocks have set apart."""
+        self.side_effects: SideEffects | None = None
         self._undone: Transaction | None = None
-        self.is_eager = self.is_scoped = self.is_timed = is_eager
+        self.is_eager = self.is_scoped = self.is_timed = self.has_waited = is_eager
         self.is_outdated = False
         self.newest: ReadView | None = None
         self.busy: list[bytes] = []
@@ -80,11 +97,13 @@ class RoutineLocks:
         self._catchers += catches_waits
         outer = transaction.for_statement(frozenset())
         transaction.swap_notes(outer)
+        self._outer += (outer,)
         return outer
 
     def end(self, transaction: Transaction, begun: Transaction, *, catches_waits: bool, undoes: int | None) -> None:
         """See `Scopes.end`."""
         self._catchers -= catches_waits
+        self._outer = self._outer[:-1]
         transaction.swap_notes(begun)
         if undoes is None:
             transaction.add_notes(begun)
@@ -130,6 +149,7 @@ class RoutineLocks:
             raise
         finally:
             part.notes.skips_locked, notes.skips_locked = notes.skips_locked, skipped_before
+            self._outer = self._outer[:-1]
             transaction.swap_notes(part)
             try:
                 transaction.add_notes(part)
@@ -155,12 +175,32 @@ class RoutineLocks:
         if self.busy or self.is_outdated:  # No handler catches this.
             raise SerializationFailureError("the statement must run again")
 
+    def once[T](self, transaction: Transaction, subject: Hashable, arguments: object, perform: Callable[[], T]) -> T:
+        """See `Scopes.once`."""
+        if self._catch_up is None:  # A cursor has outlived its run.
+            return perform()
+        if self.side_effects is None or not self.unchecked:
+            self.side_effects = self._catch_up(self, self._so_far(transaction))
+        else:
+            self.unchecked -= 1
+        return self.side_effects.once(subject, arguments, perform)
+
+    def _so_far(self, transaction: Transaction) -> Transaction:
+        """The run, with the reads and the notes of all its open blocks."""
+        whole = transaction.with_later_writes().for_statement(frozenset())
+        whole.notes = replace(transaction.notes)
+        whole.notes.swap(LockNotes())
+        for part in *self._outer, transaction:
+            whole.notes.add(part.notes)
+            whole.reads.add_all(part.reads)
+        return whole
+
     # --- for the coordinator ------------------------------------------------------------------------------------------
 
     def finish(self, answer: object) -> None:
         """The run has ended with this result or error. Raises the error if it has ended a wait."""
-        self._locks.timeout_ms = self._timeout_ms
-        if self.is_eager and isinstance(answer, (DeadlockError, LockNotAvailableError)):
+        self._locks.timeout_ms, self._catch_up, self.side_effects = self._timeout_ms, None, None
+        if self.has_waited and isinstance(answer, (DeadlockError, LockNotAvailableError)):
             raise answer
 
     @property

@@ -22,6 +22,7 @@ SHOP = (
 
 def session_with(*statements, database=None):
     session = (database or SessionDatabase()).session()
+    session.can_wait = True
     for sql in statements:
         session.execute(sql)
     return session

@@ -121,6 +121,7 @@ def test_the_log_of_slow_statements_runs_nothing(database: SessionDatabase, eve:
 
 def test_grants_on_the_sequence_of_a_column(database: SessionDatabase, eve: LocalSession) -> None:
     administer(database, "CREATE TABLE c (id SERIAL); GRANT ALL ON c TO eve")
+    eve.can_wait = True
     with pytest.raises(InsufficientPrivilegeError):
         eve.execute("SELECT setval('c_id_seq', 7)")
     administer(database, "GRANT ALL ON ALL SEQUENCES IN SCHEMA public TO eve")

@@ -9,6 +9,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
+from hashlib import blake2b
 from itertools import product
 from typing import Final
 
@@ -124,7 +125,8 @@ def _emit(context: ExecutionContext, is_transactional: bool, prefix: str, conten
     if not is_transactional:
         if context.settings is not None:
             context.settings.forbid_replay()
-        return lsn_of(awaited(node_slots().emit, message))
+        subject = blake2b(encode(message), digest_size=16).digest()
+        return lsn_of(transaction.once(subject, None, partial(awaited, node_slots().emit, message)))
     if not (transaction.record_reads or context.backend().is_in_block):
         raise FeatureNotSupportedError(
             "this query cannot emit a transactional message, because it runs as a plain read",

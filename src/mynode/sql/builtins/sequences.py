@@ -102,7 +102,7 @@ def _set_value(context: _Context, of: int | str, value: int, is_called: bool = T
         bounds = f"({sequence.minimum}..{sequence.maximum})"
         raise NumericOutOfRangeError(f'setval: value {value} is out of bounds for sequence "{sequence.name}" {bounds}')
     if context.numbers.is_kept(sequence, transaction):
-        context.numbers.store(sequence, SequenceState(value, is_called))
+        context.numbers.store(sequence, SequenceState(value, is_called), transaction)
     elif transaction is not (context.writer or context.transaction):  # A cursor may not know all users of the sequence.
         raise FeatureNotSupportedError(
             f'a cursor cannot call setval for sequence "{sequence.name}" in this transaction',
@@ -124,7 +124,7 @@ def continued(context: _Context, altered: Sequence) -> Sequence:
     transaction, numbers = context.transaction, context.numbers
     before = current_sequence(transaction, altered)
     is_kept = numbers.is_kept(before, transaction)
-    state = numbers.store(before, None) if is_kept else numbers.state(before, transaction)
+    state = numbers.store(before, None, transaction) if is_kept else numbers.state(before, transaction)
     if not altered.minimum <= state.last_value <= altered.maximum:
         is_low = state.last_value < altered.minimum
         bound = f"less than MINVALUE ({altered.minimum})" if is_low else f"greater than MAXVALUE ({altered.maximum})"

@@ -255,7 +255,7 @@ class _Source:
         notes.claimed, notes.claims, notes.reads_exactly = given.claimed, given.claims, given.reads_exactly
         notes.intents = given.intents
         if own.version != self._opening.version and not own.records_searches:
-            notes.recheck = Recheck(self._opening.view, None)
+            notes.recheck = Recheck(self._opening.view)
         kept = {key: value for key, value in context.kept.items() if key is not SuspendedQuery}
         kept[RecordedCalls] = self._calls
         self._context = replace(
