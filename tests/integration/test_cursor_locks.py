@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.support.proxied import proxied
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id int PRIMARY KEY, n int)", "INSERT INTO t SELECT g, g FROM generate_series(1, 5) g"
@@ -202,3 +203,13 @@ async def test_a_deleted_row_before_an_offset_moves_the_page(nursery, autojump_c
         waiting = await a.waits("BEGIN", "SELECT id FROM t ORDER BY id OFFSET 1 LIMIT 1 FOR UPDATE")
         await b("COMMIT")
         assert await waiting.result() == [3]
+
+
+@pytest.mark.parametrize("route", ["leader", "followers"])
+async def test_a_cursor_with_a_volatile_condition_outlives_its_node(nursery, autojump_clock, route):
+    async with proxied(nursery, *TABLE, *CLAIMS) as it:
+        a = await it.at(route)
+        assert await a(*declare("SELECT id FROM t WHERE claim(id) ORDER BY id"), "FETCH 2 c") == ["1", "2"]
+        await it.harm("kill", a.place)
+        assert await a("FETCH c") == ["3"]
+        assert await a("COMMIT", "SELECT count(*) FROM claim") == ["3"]
