@@ -6,24 +6,16 @@ import json
 import subprocess
 import sys
 from contextlib import AsyncExitStack, asynccontextmanager
-from pathlib import Path
 
-import pytest
 import trio
 
-from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import free_addresses, real_cluster
 from mynode.trio import connect
-from tests.support.forked_nodes import open_node
+from tests.support import last_release
 
-RELEASE = Path(__file__).parents[2] / ".venv-release"
-OLD, NEW = str(RELEASE / "bin" / "python"), sys.executable
+OLD, NEW = last_release.PYTHON, sys.executable
 
-pytestmark = [
-    pytest.mark.cluster,
-    pytest.mark.may_skip,
-    pytest.mark.skipif(not (RELEASE / ".done").exists(), reason="tools/install_release has not installed the release"),
-]
+pytestmark = last_release.MARKS
 
 PROGRAM = """if True:
     import importlib, json, sys
@@ -40,7 +32,7 @@ PROGRAM = """if True:
 
 @asynccontextmanager
 async def running(python, *arguments):
-    environment = {**node_environment(), "PYTHONPATH": ""} if python == OLD else None
+    environment = last_release.environment() if python == OLD else None
     process = await trio.lowlevel.open_process(
         [python, *arguments], stdin=subprocess.PIPE, stdout=subprocess.PIPE, env=environment
     )
@@ -100,22 +92,11 @@ async def behind_proxy(stack, name, python, addresses):
 async def test_sessions_of_both_releases_outlive_the_nodes_of_both(tmp_path):
     upgraded = set()
 
-    async def open_either(plan, node_id, log):
-        if node_id in upgraded:
-            return await open_node(plan, node_id, log)
-        with log.open("ab") as file:
-            return await trio.lowlevel.open_process(
-                [OLD, *node_command(plan, node_id)[1:]],
-                stdin=subprocess.PIPE,
-                stdout=file,
-                stderr=file,
-                env={**node_environment(), "PYTHONPATH": ""},
-                start_new_session=True,
-            )
+    open_either = last_release.opener(upgraded)
 
     async def replace_node(node_id):
         await cluster.kill(node_id)
-        upgraded.add(node_id)
+        upgraded.symmetric_difference_update({node_id})
         await cluster.start(node_id)
         await cluster.wait_until_caught_up()
 
@@ -143,12 +124,12 @@ async def test_sessions_of_both_releases_outlive_the_nodes_of_both(tmp_path):
             for start in (library, behind_proxy)
             for age, python in (("old", OLD), ("new", NEW))
         ]
-        await programs[0]("CREATE TABLE t (who text, n integer)")
+        await programs[0]("CREATE TABLE t (who text, n integer)", "ALTER SYSTEM SET mynode.upgrade_trial = '2d'")
         for program in programs:
             await program(f"SET my.name = '{program.name}'", "CREATE TEMP TABLE own AS SELECT 7 AS n")
         write = "INSERT INTO t VALUES (current_setting('my.name'), {})"
-        rounds = [(1, NEW), (2, None), (3, None), (1, OLD)]
-        """The nodes to replace, and who begins a session on them. In the last round, all nodes are new."""
+        rounds = [(1, NEW), (2, None), (3, None), (1, OLD), (2, None), (3, None)]
+        """The nodes that change their release, and who begins a session on them. In the second half, they go back."""
         for number, (node_id, python) in enumerate(rounds):
             for program in programs:
                 await program(write.format(number), "BEGIN", write.format(10 + number))
@@ -157,6 +138,6 @@ async def test_sessions_of_both_releases_outlive_the_nodes_of_both(tmp_path):
                 assert await program("COMMIT", "SELECT n FROM own") == [[7]], program.name
         for program in programs:
             written = await program("SELECT n FROM t WHERE who = current_setting('my.name') ORDER BY n")
-            assert written == [[n] for n in (0, 1, 2, 3, 10, 11, 12, 13)], program.name
+            assert written == [[n] for n in (*range(6), *range(10, 16))], program.name
             assert len(await program("SELECT n, repeat('x', 100) FROM generate_series(1, 20000) n")) == 20_000
         assert await programs[0]("SELECT count(*) FROM t WHERE who = 'first'") == [[2]]

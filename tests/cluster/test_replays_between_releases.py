@@ -2,24 +2,13 @@
 
 from __future__ import annotations
 
-import subprocess
 from pathlib import Path
 
-import pytest
-import trio
-
-from mynode.cluster.launcher import node_command, node_environment
 from mynode.testing.cluster import real_cluster
 from mynode.trio import connect
-from tests.support.forked_nodes import open_node
+from tests.support import last_release
 
-RELEASE = Path(__file__).parents[2] / ".venv-release"
-
-pytestmark = [
-    pytest.mark.cluster,
-    pytest.mark.may_skip,
-    pytest.mark.skipif(not (RELEASE / ".done").exists(), reason="tools/install_release has not installed the release"),
-]
+pytestmark = last_release.MARKS
 
 WORK = (
     "BEGIN ISOLATION LEVEL READ COMMITTED DEFERRABLE",
@@ -36,19 +25,7 @@ WORK = (
 async def test_a_transaction_moves_to_the_other_release(tmp_path: Path) -> None:
     upgraded = set()
 
-    async def open_either(plan, node_id, log):
-        if node_id in upgraded:
-            return await open_node(plan, node_id, log)
-        with log.open("ab") as file:
-            return await trio.lowlevel.open_process(
-                [RELEASE / "bin" / "python", *node_command(plan, node_id)[1:]],
-                stdin=subprocess.PIPE,
-                stdout=file,
-                stderr=file,
-                env={**node_environment(), "PYTHONPATH": ""},
-                start_new_session=True,
-            )
-
+    open_either = last_release.opener(upgraded)
     async with real_cluster(tmp_path, nodes=3, open_node=open_either, settings={"workers": None}) as cluster:
         await cluster.wait_for_leader()
         target = ",".join(map(str, cluster.addresses))

@@ -73,6 +73,7 @@ async def test_reflection_describes_every_service_and_health_says_serving(port: 
             "MoveMember": ["mynode.v1.MoveMemberRequest", "mynode.v1.MembersResponse"],
             "RemoveMember": ["mynode.v1.RemoveMemberRequest", "mynode.v1.MembersResponse"],
             "TransferLeadership": ["mynode.v1.TransferLeadershipRequest", "mynode.v1.TransferLeadershipResponse"],
+            "FinishUpgrade": ["mynode.v1.FinishUpgradeRequest", "mynode.v1.FinishUpgradeResponse"],
             "Backup": ["mynode.v1.BackupRequest", "mynode.v1.BackupPart"],
             "Invite": ["mynode.v1.InviteRequest", "mynode.v1.InviteResponse"],
             "Join": ["mynode.v1.JoinRequest", "mynode.v1.JoinResponse"],

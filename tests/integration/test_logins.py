@@ -28,7 +28,7 @@ from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectEr
 from mynode.cluster.admin.certificates import create_ca, create_client, create_node
 from mynode.embedded import EmbeddedTransport, open_embedded
 from mynode.relation.roles import Roles
-from mynode.rpc.operator import ask_transfer
+from mynode.rpc.operator import ask_to_finish_upgrade, ask_transfer
 from mynode.rpc.watch import open_reports
 from mynode.trio import connect
 from tests.support.grpc import IndependentClient, make, serving
@@ -261,8 +261,12 @@ async def test_operators_need_no_token(node: Node) -> None:
     assert await transfer(node.certified("mynode")) == 2
     with pytest.raises(InsufficientPrivilegeError, match="may not operate the cluster"):
         await transfer(node.target(user="ada", password="correct%20horse"))
+    as_ada = parse_target(node.target(user="ada", password="correct%20horse")).access
+    with pytest.raises(InsufficientPrivilegeError, match="may not operate the cluster"):
+        await ask_to_finish_upgrade(node.address, None, as_ada)
     async with connect(node.certified("mynode")) as client:
         await client.execute("GRANT mynode_operator TO ada")
+    assert await ask_to_finish_upgrade(node.address, None, as_ada)
     assert await transfer(node.target(user="ada", password="correct%20horse")) == 2
     for target in (node.target(), node.target(user="mynode")):
         with pytest.raises(NotProvenError):

@@ -38,6 +38,7 @@ for sys.argv[1:] in (
     ["status", address],
     ["members", "list", address],
     ["transfer-leader", "1", address],
+    ["upgrade", "finish", address],
     ["node"],
     ["cluster"],
     ["check", directory],

@@ -287,6 +287,10 @@ class ScriptedNode:
             return 2
         raise OperationRefusedError(f"node {to} cannot lead")
 
+    async def finish_upgrade(self) -> bool:
+        await trio.lowlevel.checkpoint()
+        return True
+
     async def members(self) -> Members:
         await trio.lowlevel.checkpoint()
         return MEMBERS

@@ -25,9 +25,12 @@ from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DataDirectoryError
 from mynode.base.ids import NodeId, Version
 from mynode.base.limits import MIB
+from mynode.base.versions import FORMAT
 from mynode.mvcc.chunks import Chunk
+from mynode.mvcc.cluster_version import has_newest_format
+from mynode.mvcc.view import ReadView
 from mynode.raft.effects import HardState, Persist
-from mynode.storage.data_directory import UNFINISHED, DataDirectory
+from mynode.storage.data_directory import UNFINISHED, DataDirectory, require_format
 from mynode.storage.incoming_snapshot import INSTALL_NAME, finish_install
 from mynode.storage.nodes import LONG_VALUE_BYTES, Record
 from mynode.storage.pages import PageEngine
@@ -100,6 +103,9 @@ def _begin_log(path: Path, node_id: NodeId, cluster_id: str) -> None:
     ):
         raft_log.append([Persist(1, HardState(_TERM, None), ())])
         finish_install(directory.disk, raft_log)
+        with closing(PageEngine.open(directory.disk, cache_bytes=_CACHE_BYTES)) as engine:
+            if has_newest_format(ReadView(engine.applied_index, engine.tree)):
+                require_format(directory.disk, FORMAT)
 
 
 def write_tree(disk: Disk, state: Iterable[Chunk[bytes]], version: Version) -> None:

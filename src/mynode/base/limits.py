@@ -296,6 +296,8 @@ SLOT_INTERVAL_S: Final = 1
 """How often the leader checks the slots."""
 BACKUP_INTERVAL_S: Final = 2
 """While there are commits, the continuous backup gets them this often."""
+UPGRADE_TRIAL_S: Final = 86_400
+"""By default, nodes can go back to the last release for so long after an upgrade."""
 BACKUP_RETENTION_S: Final = 7 * 86_400
 """How far the continuous backup goes back, unless `backup_retention` is set."""
 BACKUP_LATE_S: Final = 60

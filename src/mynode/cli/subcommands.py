@@ -32,6 +32,7 @@ lazy from mynode.cluster.admin.members import add_member, list_members, move_mem
 lazy from mynode.cluster.admin.recover import recover as recover_cluster
 lazy from mynode.cluster.admin.restore import restore as restore_backups
 lazy from mynode.cluster.admin.status import show_status
+lazy from mynode.cluster.admin.upgrade import finish_embedded_upgrade, finish_upgrade
 lazy from mynode.cluster.faults import Action, Fault
 lazy from mynode.cluster.setup import operations, service
 lazy from mynode.cluster.setup.init import Origin
@@ -55,7 +56,7 @@ lazy from mynode.undo.rows import undo as undo_version
 lazy from mynode.verification.simulation.main import Focus, run_simulations
 lazy from mynode.verification.torture.main import run_torture
 
-_PORTABLE = ("sql", "export", "status", "advise", "transfer-leader", "members")
+_PORTABLE = ("sql", "export", "status", "advise", "transfer-leader", "members", "upgrade")
 """The commands that also work without POSIX."""
 
 app = typer.Typer(
@@ -439,6 +440,25 @@ def transfer_leader(
 ) -> None:
     """Hand leadership over to another node."""
     raise typer.Exit(transfer(joined(addresses), node, cluster_token_file))
+
+
+upgrade_app = typer.Typer(no_args_is_help=True, help="Finish an upgrade.")
+app.add_typer(upgrade_app, name="upgrade")
+
+
+@upgrade_app.command("finish")
+@_with_access
+def upgrade_finish(
+    addresses: _Addresses = None,
+    embedded: Annotated[Path | None, typer.Option(help="The directory of an embedded database.")] = None,
+    cluster_token_file: _TokenFile = DEFAULT_TOKEN_FILE,
+) -> None:
+    """End an upgrade's trial now. Then no node can go back."""
+    if embedded is None:
+        raise typer.Exit(finish_upgrade(joined(addresses), cluster_token_file))
+    if addresses:
+        raise ConfigError("--embedded cannot be combined with addresses")
+    raise typer.Exit(finish_embedded_upgrade(embedded))
 
 
 members_app = typer.Typer(no_args_is_help=True, help="List, add, move and remove members of the cluster.")

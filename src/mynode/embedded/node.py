@@ -94,6 +94,10 @@ class EmbeddedTransport:
     async def status(self) -> NodeStatus:
         return await self._node.status()
 
+    async def finish_upgrade(self) -> bool:
+        """See `ClusterPort.finish_upgrade`."""
+        return await self._node.finish_upgrade()
+
 
 def _refuse_cluster(directory: Path) -> None:
     """An embedded node would create an empty database beside the cluster's data, which looks as if that were lost."""

@@ -37,6 +37,8 @@ TAKEN_IDS: Final = INHERITED_END
 """A single record; see `mvcc.taken_ids`."""
 ROSTER: Final = INHERITED_END + b"r"
 """A single record; see `base.security.roster`."""
+TRIAL: Final = INHERITED_END + b"t"
+"""A single record; see `mvcc.trial`."""
 BACKUP: Final = b"\xed"
 """A single record; see `backup.continuous.standing`."""
 UNSTORED: Final = b"\xee"

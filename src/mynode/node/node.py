@@ -29,6 +29,7 @@ from mynode.actors.jobs.cron import Cron
 from mynode.actors.jobs.founder import Founder
 from mynode.actors.jobs.slot_watcher import SlotLimits, SlotWatcher
 from mynode.actors.jobs.subscriber import Subscriber, subscription_warnings
+from mynode.actors.jobs.trial_keeper import Stopwatch, TrialKeeper
 from mynode.actors.jobs.upgrader import Upgrader
 from mynode.actors.log_store import LogStoreActor
 from mynode.actors.plumbing.backup_settings import BackupSettings
@@ -55,6 +56,7 @@ from mynode.actors.plumbing.raft_client import RaftClient
 from mynode.actors.plumbing.room import Room
 from mynode.actors.plumbing.space import DiskSpace, PageNeeds
 from mynode.actors.plumbing.ticker import Ticker
+from mynode.actors.plumbing.trial_client import TrialClient
 from mynode.actors.plumbing.workers import NO_WORKERS
 from mynode.actors.protocol import (
     BATCHER_INBOX,
@@ -121,6 +123,7 @@ from mynode.base.limits import (
 from mynode.base.log import Log
 from mynode.base.memory_shares import MemoryShares
 from mynode.machine.machine import Machine, MachineStatus
+from mynode.mvcc.cluster_version import cluster_version
 from mynode.mvcc.roster import roster_of
 from mynode.mvcc.view import ReadView
 from mynode.node.files import NodeFiles
@@ -235,6 +238,8 @@ class Node:
             catalog_of=sql.engine.committed_catalog,
             run_blocking=surroundings.run_blocking,
         )
+        self._trial = TrialClient(self._access, self.raft, self.releases, surroundings.random)
+        self._trial_keeper = self._make_trial_keeper(files)
         self._backup_age = BackupAge(self.slots, self.clock.now_ms, self._backup)
 
         self._log_store = self._make_log_store(files)
@@ -463,6 +468,18 @@ class Node:
             self._counters, inbox=self._sequences_inbox, access=self._access, random=self._surroundings.random
         )
 
+    def _make_trial_keeper(self, files: NodeFiles) -> TrialKeeper:
+        return TrialKeeper(
+            self.node_id,
+            files.disk,
+            access=self._access,
+            client=self._trial,
+            raft=self.raft,
+            releases=self.releases,
+            stopwatch=Stopwatch(self._surroundings.monotonic, self.clock.now_ms),
+            run_blocking=self._surroundings.run_blocking,
+        )
+
     def _make_jobs(self) -> tuple[Collector, SlotWatcher, Analyzer, Cron, Subscriber, Upgrader]:
         access, raft, random = self._access, self.raft, self._surroundings.random
         catalog_of = self.sql.engine.committed_catalog
@@ -624,7 +641,7 @@ class Node:
                 self._counts_keeper,
             ):
                 nursery.start_soon(actor.run)
-            for job in self._make_jobs():
+            for job in (*self._make_jobs(), self._trial_keeper):
                 nursery.start_soon(job.run)
             if self._surroundings.transport is not None:
                 nursery.start_soon(Steward(self.roster, self._raft_client, self.raft).run)
@@ -689,6 +706,9 @@ class Node:
 
     def receive(self, sender: NodeId, messages: tuple[PeerMessage, ...], refuse: Refuse) -> None:
         """See `PeerPort.receive`."""
+        if (reason := self.releases.refusal(sender)) is not None:
+            refuse(reason)
+            return
         for_raft: list[Message] = []
         for message in messages:
             if isinstance(message, Message):
@@ -707,6 +727,7 @@ class Node:
                     self._requests_inbox.offer(RequestsFromPeer(sender, message))
                 case ClockReading():
                     self._timekeeper.heard(sender, message)
+                    self.releases.heard(sender)
                     self._space_inbox.offer(PeerRoom(sender))
                 case Testimony():
                     self._witness.heard(sender, message)
@@ -790,6 +811,10 @@ class Node:
         """See `ClusterPort.transfer_leadership`."""
         return await self._raft_client.transfer_leadership(to)
 
+    async def finish_upgrade(self) -> bool:
+        """See `ClusterPort.finish_upgrade`."""
+        return await self._trial.finish()
+
     async def stop(self) -> None:
         """Finish the node's work without failing requests, within bounded time. `run` continues.
 
@@ -858,6 +883,8 @@ class Node:
             warnings=self.warnings,
             backup_age_ms=self._backup_age.age_ms(),
             roster=roster_of(self.newest_view.value),
+            format_=cluster_version(self.newest_view.value),
+            trial=self._trial.status(),
             workers=() if self.pool is None else self.pool.statuses(),
             space=self.space,
         )

@@ -8,7 +8,15 @@ from typing import TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.ports import Members, MemberStatus, NodeIdentity, NodeStatus, PeerStatus, WorkerStatus
+from mynode.actors.plumbing.ports import (
+    Members,
+    MemberStatus,
+    NodeIdentity,
+    NodeStatus,
+    PeerStatus,
+    TrialStatus,
+    WorkerStatus,
+)
 from mynode.actors.plumbing.space import DiskSpace
 from mynode.actors.plumbing.voters import standbys_of
 from mynode.actors.protocol import LogStatus
@@ -93,6 +101,8 @@ def status_report(
     roster: Roster | None,
     workers: tuple[WorkerStatus, ...],
     space: DiskSpace,
+    format_: int,
+    trial: TrialStatus | None,
 ) -> NodeStatus:
     """The node's own status. It includes only peers whose address is known."""
     peers = tuple(
@@ -135,4 +145,6 @@ def status_report(
         data_bytes=space.file_bytes(),
         spare_bytes=None if (spare_bytes := space.spare_bytes()) == inf else int(spare_bytes),
         refuses_writes=space.is_full(),
+        format=format_,
+        trial=trial,
     )

@@ -13,6 +13,8 @@ from mynode.rpc.generated.mynode.v1 import (
     BackupRequest,
     ExecuteRequest,
     ExecuteResponse,
+    FinishUpgradeRequest,
+    FinishUpgradeResponse,
     GreetRequest,
     GreetResponse,
     InviteRequest,
@@ -60,6 +62,9 @@ TRANSFER_LEADERSHIP: Final = Method(
     Cardinality.UNARY_UNARY,
     TransferLeadershipRequest,
     TransferLeadershipResponse,
+)
+FINISH_UPGRADE: Final = Method(
+    "/mynode.v1.ClusterService/FinishUpgrade", Cardinality.UNARY_UNARY, FinishUpgradeRequest, FinishUpgradeResponse
 )
 LIST_MEMBERS: Final = Method(
     "/mynode.v1.ClusterService/ListMembers", Cardinality.UNARY_UNARY, ListMembersRequest, MembersResponse

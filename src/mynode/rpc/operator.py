@@ -19,6 +19,7 @@ from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.call import ask, greet, open_channel
 from mynode.rpc.generated.mynode.v1 import (
     AddMemberRequest,
+    FinishUpgradeRequest,
     InviteRequest,
     JoinRequest,
     ListMembersRequest,
@@ -31,6 +32,7 @@ from mynode.rpc.generated.mynode.v1 import (
 )
 from mynode.rpc.methods import (
     ADD_MEMBER,
+    FINISH_UPGRADE,
     INVITE,
     JOIN,
     LIST_MEMBERS,
@@ -69,6 +71,13 @@ async def ask_transfer(
     request = TransferLeadershipRequest(node_id=to or 0)
     response = await ask(address, TRANSFER_LEADERSHIP, request, timeout_s=CHANGE_TIMEOUT_S, token=token, access=access)
     return response.leader_id
+
+
+async def ask_to_finish_upgrade(address: Address, token: ClusterToken | None, access: Access = PLAIN) -> bool:
+    """See `ClusterPort.finish_upgrade`; raises its errors and those of `call.ask`."""
+    request = FinishUpgradeRequest()
+    response = await ask(address, FINISH_UPGRADE, request, timeout_s=CHANGE_TIMEOUT_S, token=token, access=access)
+    return response.was_on_trial
 
 
 async def ask_members(address: Address, token: ClusterToken | None = None, access: Access = PLAIN) -> Members:

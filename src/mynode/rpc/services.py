@@ -38,6 +38,7 @@ from mynode.rpc.methods import (
     ADD_MEMBER,
     BACKUP,
     EXECUTE,
+    FINISH_UPGRADE,
     GREET,
     INVITE,
     JOIN,
@@ -135,6 +136,7 @@ class ClusterService:
             WATCH.route: handler(WATCH, self._watch),
             LIST_MEMBERS.route: handler(LIST_MEMBERS, self._list_members),
             TRANSFER_LEADERSHIP.route: guarded(TRANSFER_LEADERSHIP, self._transfer_leadership),
+            FINISH_UPGRADE.route: guarded(FINISH_UPGRADE, self._finish_upgrade),
             ADD_MEMBER.route: guarded(ADD_MEMBER, self._add_member),
             PROMOTE_MEMBER.route: guarded(PROMOTE_MEMBER, self._promote_member),
             MOVE_MEMBER.route: guarded(MOVE_MEMBER, self._move_member),
@@ -163,6 +165,11 @@ class ClusterService:
     ) -> None:
         leader = await in_trio(self._cluster.transfer_leadership, request.node_id or None)
         await stream.send_message(v1.TransferLeadershipResponse(leader_id=leader))
+
+    async def _finish_upgrade(
+        self, stream: Stream[v1.FinishUpgradeRequest, ProtoMessage], _request: v1.FinishUpgradeRequest
+    ) -> None:
+        await stream.send_message(v1.FinishUpgradeResponse(was_on_trial=await in_trio(self._cluster.finish_upgrade)))
 
     async def _add_member(
         self, stream: Stream[v1.AddMemberRequest, ProtoMessage], request: v1.AddMemberRequest

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import fields
 from typing import Any, Final
 
-from mynode.actors.plumbing.ports import Members, MemberStatus, NodeStatus, PeerStatus, WorkerStatus
+from mynode.actors.plumbing.ports import Members, MemberStatus, NodeStatus, PeerStatus, TrialStatus, WorkerStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
 from mynode.raft.effects import Role
@@ -41,6 +41,7 @@ def status_to_message(status: NodeStatus) -> v1.StatusResponse:
         "troubles": list(status.troubles),
         "warnings": list(status.warnings),
         "standbys": list(status.standbys),
+        "trial": None if status.trial is None else _trial_to_message(status.trial),
         "workers": [v1.WorkerStatus(**_fields(WorkerStatus, each)) for each in status.workers],
         "peers": [v1.PeerStatus(**_fields(PeerStatus, peer, address=str(peer.address))) for peer in status.peers],
     }
@@ -57,6 +58,7 @@ def status_from_message(message: v1.StatusResponse) -> NodeStatus:
             "troubles": tuple(message.troubles),
             "warnings": tuple(message.warnings),
             "standbys": tuple(message.standbys),
+            "trial": None if message.trial is None else _trial_from_message(message.trial),
             "workers": tuple(WorkerStatus(**_fields(WorkerStatus, each)) for each in message.workers),
             "peers": tuple(
                 PeerStatus(**_fields(PeerStatus, peer, address=Address.parse(peer.address))) for peer in message.peers
@@ -65,6 +67,20 @@ def status_from_message(message: v1.StatusResponse) -> NodeStatus:
     except (KeyError, ConfigError) as error:
         raise ProtocolViolationError(f"the node's status is invalid: {error}") from error
     return NodeStatus(**_fields(NodeStatus, message, **converted))
+
+
+def _trial_to_message(trial: TrialStatus) -> v1.TrialStatus:
+    return v1.TrialStatus(
+        remaining_ms=trial.remaining_ms,
+        older_nodes=list(trial.older_nodes),
+        silent_nodes=list(trial.silent_nodes),
+        waiting_features=list(trial.waiting_features),
+    )
+
+
+def _trial_from_message(message: v1.TrialStatus) -> TrialStatus:
+    nodes = tuple(message.older_nodes), tuple(message.silent_nodes)
+    return TrialStatus(message.remaining_ms, *nodes, tuple(message.waiting_features))
 
 
 def members_to_message(members: Members) -> v1.MembersResponse:

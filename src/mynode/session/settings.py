@@ -32,6 +32,7 @@ from mynode.base.limits import (
     RETENTION_ENTRIES,
     SLOT_BYTES,
     TEMPORARY_FILE_BYTES,
+    UPGRADE_TRIAL_S,
     WORK_BYTES,
 )
 from mynode.base.security.scram import ITERATIONS, MAX_ITERATIONS
@@ -111,7 +112,9 @@ SLOW_STATEMENTS: Final = "log_min_duration_statement"
 BACKUP_URL: Final = "backup_url"
 BACKUP_RETENTION: Final = "backup_retention"
 CRON_ZONE: Final = "cron.timezone"
-OF_CLUSTER: Final = frozenset((SLOT_LIMIT, BACKUP_URL, BACKUP_RETENTION, CRON_ZONE))
+UPGRADE_TRIAL: Final = "mynode.upgrade_trial"
+"""With the dot, 0.5.0 takes it for an application's setting, and so can store it and carry it in tickets."""
+OF_CLUSTER: Final = frozenset((SLOT_LIMIT, BACKUP_URL, BACKUP_RETENTION, CRON_ZONE, UPGRADE_TRIAL))
 """Settings that the cluster's jobs read from the defaults of ALTER SYSTEM. Nothing else can set them."""
 ISOLATION: Final = "transaction_isolation"
 READ_ONLY: Final = "transaction_read_only"
@@ -496,6 +499,7 @@ _FILE_SIZE: Final = Integer("kB", -1)
 SLOT_SIZE: Final = Integer("MB", -1)
 SLOW_DURATION: Final = Integer("ms", -1)
 BACKUP_AGE: Final = Integer("s", 1)
+TRIAL_LENGTH: Final = Integer("s")
 _OF_APPLICATIONS: Final = Setting("", "Defined by the application.", any_text)
 
 _FACTS: Final = {
@@ -736,6 +740,9 @@ SETTINGS: Final[Mapping[str, Setting]] = {
     "server_version_num": Setting(str(POSTGRESQL_VERSION_NUMBER), "The PostgreSQL version as a number."),
     BACKUP_URL: Setting("", "Where the continuous backup goes, in place of the nodes' own setting.", read_backup_url),
     BACKUP_RETENTION: Setting(BACKUP_AGE("", str(BACKUP_RETENTION_S)), "How far that backup goes back.", BACKUP_AGE),
+    UPGRADE_TRIAL: Setting(
+        TRIAL_LENGTH("", str(UPGRADE_TRIAL_S)), "How long nodes can go back after an upgrade.", TRIAL_LENGTH
+    ),
     CRON_ZONE: Setting("GMT", "The time zone of the schedules of pg_cron.", read_time_zone),
     SLOW_STATEMENTS: Setting("-1", "Statements that take at least this long are logged; -1: none.", SLOW_DURATION),
     SLOT_LIMIT: Setting(

@@ -3,7 +3,7 @@
 | file | holds |
 |---|---|
 | `former-log` | where the raft log ended before the node was emptied, see `storage/starting_over.py` |
-| `identity` | six lines of text, see `_encode`; written once and atomically |
+| `identity` | six lines of text, see `_encode`; written atomically, and only its format ever changes |
 | `lock` | nothing; the process that uses the directory has locked this file (flock) |
 | `leases` | nothing; it exists if the node has ever run with `lease_reads` |
 | `raft-*.log` | the raft log, see `storage/raft_log/format.py` |
@@ -13,6 +13,9 @@
 The identity keeps a node from starting on another node's log, and so from voting twice in one term. The incarnation is
 a random number, chosen when the directory is created. The cluster stores it with the member (`mynode.raft.membership`)
 and so notices when a directory was emptied.
+
+Its format is 2 until the cluster has format 6 (`base.versions`), or is about to get it, and from then on the cluster's.
+So an older release refuses the directory before it reads or writes any data.
 
 The raft log is created before the identity. So an identity without a log means that the log was lost, and with it the
 votes and acknowledged writes of this node. Such a directory is refused; the node must not start with an empty log.
@@ -33,12 +36,15 @@ from mynode.base.disk.real import RealDisk, RealFile
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Incarnation, NodeId
+from mynode.base.versions import FORMAT
 from mynode.raft.effects import HardState
 from mynode.storage.pages.format import FILE_NAME as TREE_FILE
 from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log.format import encode_header, segment_name, segment_sequence
 
 FORMAT_VERSION: Final = 2
+_LAST_UNMARKED_FORMAT: Final = 5
+"""Up to this format of the cluster, the identity has `FORMAT_VERSION`."""
 UNFINISHED: Final = "unfinished"
 """The folder in which a restore prepares data directories, until all are complete."""
 CLUSTER_FILE: Final = "cluster.toml"
@@ -165,7 +171,7 @@ def claim(disk: Disk, node_id: NodeId, cluster_id: str, where: str) -> Identity:
     try:
         RaftLog.open(disk).close()
         identity = Identity(node_id, cluster_id, secrets.token_hex(8))
-        _write_identity(disk, identity)
+        _write_identity(disk, identity, FORMAT_VERSION)
     except DiskError as error:
         raise DataDirectoryError(f"cannot use data directory {where}: {error.message}") from error
     return identity
@@ -190,6 +196,21 @@ def read_identity(disk: Disk) -> Identity:
         CorruptionError: the identity file is damaged, or has a format that this version does not know.
         DiskError: the file does not exist or cannot be read.
     """
+    return _read(disk)[0]
+
+
+def required_format(disk: Disk) -> int | None:
+    """The format that a release must know to use the directory; None if it has no identity."""
+    return max(_read(disk)[1], _LAST_UNMARKED_FORMAT) if IDENTITY_FILE in disk.list() else None
+
+
+def require_format(disk: Disk, format_: int) -> None:
+    """Change `required_format`, durably. Raises the errors of `read_identity`."""
+    _write_identity(disk, read_identity(disk), format_ if format_ > _LAST_UNMARKED_FORMAT else FORMAT_VERSION)
+
+
+def _read(disk: Disk) -> tuple[Identity, int]:
+    """The identity, and the format of its file."""
     file = disk.open(IDENTITY_FILE)
     try:
         data = file.read(0, file.size())
@@ -201,8 +222,9 @@ def read_identity(disk: Disk) -> Identity:
     content, has_checksum, checksum = data.rpartition(b"crc32c ")
     if has_checksum and checksum != b"%08x\n" % google_crc32c.value(content):
         raise CorruptionError("the checksum is wrong", file=IDENTITY_FILE, offset=0)
-    if lines[1] != f"format {FORMAT_VERSION}":
-        raise CorruptionError.of_other_version(lines[1].removeprefix("format "), FORMAT_VERSION, file=IDENTITY_FILE)
+    format_ = lines[1].removeprefix("format ")
+    if format_ not in map(str, (FORMAT_VERSION, *range(_LAST_UNMARKED_FORMAT + 1, FORMAT + 1))):
+        raise CorruptionError.of_other_version(format_, FORMAT, file=IDENTITY_FILE)
     try:
         identity = Identity(
             int(lines[2].removeprefix("node ")),
@@ -211,15 +233,15 @@ def read_identity(disk: Disk) -> Identity:
         )
     except IndexError, ValueError:
         identity = None
-    if identity is None or data != _encode(identity):
+    if identity is None or data != _encode(identity, int(format_)):
         raise CorruptionError("the checksum is wrong", file=IDENTITY_FILE, offset=0)
-    return identity
+    return identity, int(format_)
 
 
-def _encode(identity: Identity) -> bytes:
+def _encode(identity: Identity, format_: int) -> bytes:
     lines = (
         _FIRST_LINE,
-        f"format {FORMAT_VERSION}",
+        f"format {format_}",
         f"node {identity.node_id}",
         f"cluster {identity.cluster_id}",
         f"incarnation {identity.incarnation}",
@@ -228,10 +250,10 @@ def _encode(identity: Identity) -> bytes:
     return content + f"crc32c {google_crc32c.value(content):08x}\n".encode("ascii")
 
 
-def _write_identity(disk: Disk, identity: Identity) -> None:
+def _write_identity(disk: Disk, identity: Identity, format_: int) -> None:
     file = disk.create(_NEW_IDENTITY_FILE)
     try:
-        file.write(0, _encode(identity))
+        file.write(0, _encode(identity, format_))
         file.sync()
     finally:
         file.close()

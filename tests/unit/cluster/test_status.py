@@ -2,11 +2,15 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import replace
+from unittest.mock import Mock
 
-from mynode.cluster.admin.status import status_rows, troubles
+from mynode.actors.plumbing.ports import TrialStatus
+from mynode.cluster.admin.status import show_status, status_rows, troubles
 from mynode.cluster.admin.verdict import leader_with_quorum, verdict
 from mynode.raft.effects import Role
+from mynode.rpc.status import status_from_message, status_to_message
 from tests.support.ports import STATUS
 
 SILENT = {"address": "127.0.0.1:9601", "error": "refused"}
@@ -42,6 +46,36 @@ def cluster(voters, *, silent=(), standbys=(), **of_leader):
     )
     followers = [replace(STATUS, node_id=id_, leader_id=1, role=Role.FOLLOWER) for id_ in others if id_ not in silent]
     return [each.fields() for each in (leader, *followers)] + [SILENT] * len(silent)
+
+
+def test_a_trial_is_shown_and_leaves_the_cluster_healthy(monkeypatch, capsys) -> None:
+    def shown(*, as_json=False, **of_leader):
+        reports = [{"address": "here:1", **each} for each in cluster(3, format=5, **of_leader)]
+        del reports[1]["format"], reports[1]["trial"]  # As from 0.5.0.
+        monkeypatch.setattr("mynode.cluster.admin.status._ask_all", Mock(side_effect=[reports, []]))
+        assert show_status("127.0.0.1:1", as_json=as_json) == 0
+        return capsys.readouterr().out
+
+    assert "trial" not in shown()
+    text = shown(trial=TrialStatus(86_100_000))
+    assert text.startswith("healthy")
+    assert text.splitlines()[-2:] == [
+        "upgrade: on trial for another 23 h 55 min; `mynode upgrade finish` ends it now",
+        "waiting for the end of the trial: nothing",
+    ]
+    trial = TrialStatus(60_000, (2,), (3,), ("telepathy", "time travel"))
+    assert shown(trial=trial).splitlines()[-2:] == [
+        "upgrade: on trial for another 1 min; suspended while node 2 runs the last release and node 3 does not answer",
+        "waiting for the end of the trial: telepathy; time travel",
+    ]
+    assert json.loads(shown(trial=trial, as_json=True))[0]["trial"] == {
+        "remaining_ms": 60_000,
+        "older_nodes": [2],
+        "silent_nodes": [3],
+        "waiting_features": ["telepathy", "time travel"],
+    }
+    status = replace(STATUS, format=5, trial=trial)
+    assert status_from_message(status_to_message(status)) == status
 
 
 def test_the_verdict() -> None:

@@ -14,7 +14,17 @@ import pytest
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import CorruptionError, DataDirectoryError, DiskError
-from mynode.storage.data_directory import IDENTITY_FILE, DataDirectory, Identity, claim, ever_uses_leases, read_identity
+from mynode.base.versions import FORMAT
+from mynode.storage.data_directory import (
+    IDENTITY_FILE,
+    DataDirectory,
+    Identity,
+    claim,
+    ever_uses_leases,
+    read_identity,
+    require_format,
+    required_format,
+)
 from mynode.storage.raft_log import RaftLog
 from mynode.storage.raft_log import format as raft_log_format
 from mynode.storage.raft_log.format import FORMAT_VERSION
@@ -134,6 +144,21 @@ def test_a_log_with_a_vote_and_without_identity_is_refused() -> None:
     claim(twin, *NODE_3, "here")
     RaftLog.open(disk).append([persist(term=1, voted_for=2)])
     with pytest.raises(DataDirectoryError, match="but no file 'identity'"):
+        claim(disk, *NODE_3, "here")
+
+
+def test_a_directory_can_be_closed_to_the_last_release_and_opened_again() -> None:
+    disk = MemoryDisk()
+    assert required_format(disk) is None
+    identity, before = claim(disk, *NODE_3, "here"), disk.open(IDENTITY_FILE).read(0, 1000)
+    assert (required_format(disk), b"\nformat 2\n" in before) == (5, True)
+    require_format(disk, FORMAT)
+    disk.crash()
+    assert (required_format(disk), claim(disk, *NODE_3, "here")) == (FORMAT, identity)
+    require_format(disk, 5)
+    assert disk.open(IDENTITY_FILE).read(0, 1000) == before
+    require_format(disk, FORMAT + 1)
+    with pytest.raises(CorruptionError, match=f"another version of MyNode wrote this: its format is {FORMAT + 1}, not"):
         claim(disk, *NODE_3, "here")
 
 

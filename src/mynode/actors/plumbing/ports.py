@@ -219,6 +219,16 @@ class WorkerStatus(Frozen):
     load_percent: int = 0
 
 
+class TrialStatus(Frozen):
+    """The trial of an upgrade (`mvcc.trial`). Its time runs only while no member is older or silent."""
+
+    remaining_ms: int
+    older_nodes: tuple[NodeId, ...] = ()
+    silent_nodes: tuple[NodeId, ...] = ()
+    waiting_features: tuple[str, ...] = ()
+    """What cannot be used until it has ended; see `mvcc.cluster_version.Feature`."""
+
+
 class Members(Frozen):
     """The cluster's members, and the ids of removed nodes, which are never reused."""
 
@@ -266,6 +276,10 @@ class NodeStatus(Frozen):
     refuses_writes: bool = False
     """A majority of the disks has only its reserve left."""
     workers: tuple[WorkerStatus, ...] = ()
+    format: int = 0
+    """The format that the cluster writes (`base.versions`); 0 from a node of 0.5.0."""
+    trial: TrialStatus | None = None
+    """None unless an upgrade is on trial."""
 
     def fields(self) -> dict[str, object]:
         """The status as JSON fields."""
@@ -273,6 +287,7 @@ class NodeStatus(Frozen):
             **{name: getattr(self, name) for name in self.__struct_fields__},
             "role": self.role.value,
             "workers": list(map(asdict, self.workers)),
+            "trial": None if self.trial is None else asdict(self.trial),
             "leader_address": None if self.leader_address is None else str(self.leader_address),
             "peers": [
                 {name: getattr(peer, name) for name in peer.__struct_fields__} | {"address": str(peer.address)}
@@ -351,6 +366,16 @@ class ClusterPort(Protocol):
             OperationRefusedError: `to` cannot take over; this node still leads.
             NoQuorumError: leadership was handed over, but no new leader is known yet.
             ShuttingDownError: the node is stopping, or too busy.
+        """
+
+    async def finish_upgrade(self) -> bool:
+        """End the trial of an upgrade. Returns False if there is none.
+
+        Raises:
+            PrerequisiteStateError: a member runs an older release.
+            NotYetError: a member is silent, or has not confirmed the end.
+            OutcomeUnknownError: the trial has not ended in time, and still may.
+            NoQuorumError: there is no leader.
         """
 
     async def members(self) -> Members:

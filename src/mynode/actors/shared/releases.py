@@ -7,12 +7,14 @@ but on the replicated `mvcc.cluster_version`.
 from __future__ import annotations
 
 from collections.abc import Collection, Mapping
+from math import inf
 from typing import Final
 
 import trio
 
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.published import PublishedRaft
+from mynode.base.cluster_clock import READING_EXPIRES_S
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
@@ -47,6 +49,8 @@ class PeerReleases:
         """What each node has last announced."""
         self._other_rules: dict[NodeId, frozenset[str]] = {node_id: frozenset()}
         """The subjects (`values.rules`) of which each node has last announced another version than this node's."""
+        self._node_id = node_id
+        self._heard_s: dict[NodeId, float] = {}
         self._peer_changed = trio.Event()
         self._has_run_before = raft.standing.last_index > 0
 
@@ -80,24 +84,37 @@ class PeerReleases:
         if before not in (None, format_) or self._other_rules.get(peer, frozenset()) != subjects:
             self._peer_changed.set()
         self._other_rules[peer] = subjects
-        if (reason := self._refusal(peer)) is not None:
+        if (reason := self.refusal(peer)) is not None:
             if before != format_:
                 log.error("peer is too old", peer=peer, reason=reason)
             raise ProtocolViolationError(reason)
+
+    def heard(self, peer: NodeId) -> None:
+        """A peer has sent the reading of its clock, as all do every few seconds."""
+        self._heard_s[peer] = trio.current_time()
+
+    def silent_members(self) -> list[NodeId]:
+        """The other members that have not been `heard` lately, and so may run any release."""
+        since_s = trio.current_time() - READING_EXPIRES_S
+        others = sorted(self._raft.membership.members.keys() - {self._node_id})
+        return [member for member in others if self._heard_s.get(member, -inf) < since_s]
 
     async def wait_for_change(self) -> None:
         """Return once a peer has announced another release since the last call."""
         await self._peer_changed.wait()
         self._peer_changed = trio.Event()
 
-    def _refusal(self, peer: NodeId) -> str | None:
-        format_, view = self._formats.get(peer, FORMAT), self._newest.value
+    def refusal(self, peer: NodeId) -> str | None:
+        """Why the peer's release is too old, if it is. That can change while its stream is open."""
+        if (format_ := self._formats.get(peer, FORMAT)) >= FORMAT:
+            return None
+        view = self._newest.value
         if format_ < PREVIOUS_FORMAT:
             return (
                 f"node {peer} runs a release that is too old to work with MyNode {__version__}; "
                 "stop all nodes, upgrade them, and start them again"
             )
-        if format_ < FORMAT and is_founded(view) and has_newest_format(view):
+        if is_founded(view) and has_newest_format(view):
             return f"node {peer} runs an older release than the cluster; install MyNode {__version__} on it"
         return None
 
@@ -121,7 +138,7 @@ class PeerReleases:
     def warnings(self) -> list[str]:
         """What the operator should know; see `NodeStatus.warnings`."""
         view = self._newest.value
-        found = [reason for member in self._raft.membership.members if (reason := self._refusal(member))]
+        found = [reason for member in self._raft.membership.members if (reason := self.refusal(member))]
         for member in self._raft.membership.members:
             if subjects := self._other_rules.get(member):
                 found.append(f"node {member} has other rules for indexes than this one: {', '.join(sorted(subjects))}")

@@ -49,7 +49,8 @@ def show_status(addresses: str, *, as_json: bool, token_file: Path | None = None
         widths = [max(map(len, column)) for column in zip(*rows, strict=True)]
         for row in rows:
             sys.stdout.write("  ".join(map(str.ljust, row, widths)).rstrip() + "\n")
-        sys.stdout.write("".join(f"{line}\n" for line in (*_workers(reports), *_backup(reports), *troubles(reports))))
+        lines = (*_workers(reports), *_backup(reports), *_trial(reports), *troubles(reports))
+        sys.stdout.write("".join(f"{line}\n" for line in lines))
         sys.stdout.write("".join(f"{each['address']}: {each['error']}\n" for each in reports if "error" in each))
     return EXIT_UNREACHABLE if leader_with_quorum(reports) is None else EXIT_DONE
 
@@ -111,6 +112,21 @@ def _backup(reports: Iterable[Report]) -> list[str]:
     if (age_ms := newest.get("backup_age_ms")) is None:
         return []
     return [f"backup: {_duration(age_ms)} behind" if age_ms else "backup: up to date"]
+
+
+def _trial(reports: Iterable[Report]) -> list[str]:
+    """Two lines on an upgrade that is on trial. Nodes of 0.5.0 know nothing of it, and the leader knows the most."""
+    knowing = [report for report in reports if report.get("format")]
+    newest = max(knowing, key=lambda report: (report["format"], report["role"] == "leader"), default=None)
+    if newest is None or (trial := newest["trial"]) is None:
+        return []
+    obstacles = [f"node {node} runs the last release" for node in trial["older_nodes"]]
+    obstacles += [f"node {node} does not answer" for node in trial["silent_nodes"]]
+    how = f"suspended while {' and '.join(obstacles)}" if obstacles else "`mynode upgrade finish` ends it now"
+    return [
+        f"upgrade: on trial for another {_duration(trial['remaining_ms'])}; {how}",
+        f"waiting for the end of the trial: {'; '.join(trial['waiting_features']) or 'nothing'}",
+    ]
 
 
 def troubles(reports: Iterable[Report]) -> list[str]:

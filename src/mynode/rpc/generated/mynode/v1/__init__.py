@@ -11,6 +11,8 @@ __all__ = (
     "ErrorDetail",
     "ExecuteRequest",
     "ExecuteResponse",
+    "FinishUpgradeRequest",
+    "FinishUpgradeResponse",
     "GreetRequest",
     "GreetResponse",
     "InviteRequest",
@@ -36,6 +38,7 @@ __all__ = (
     "StreamResponse",
     "TransferLeadershipRequest",
     "TransferLeadershipResponse",
+    "TrialStatus",
     "Value",
     "WatchReport",
     "WatchRequest",
@@ -266,6 +269,25 @@ class ExecuteResponse(betterproto2.Message):
 
 
 default_message_pool.register_message("mynode.v1", "ExecuteResponse", ExecuteResponse)
+
+
+@dataclass(eq=False, repr=False)
+class FinishUpgradeRequest(betterproto2.Message):
+    pass
+
+
+default_message_pool.register_message("mynode.v1", "FinishUpgradeRequest", FinishUpgradeRequest)
+
+
+@dataclass(eq=False, repr=False)
+class FinishUpgradeResponse(betterproto2.Message):
+    was_on_trial: "bool" = betterproto2.field(1, betterproto2.TYPE_BOOL)
+    """
+    False if there was no trial to end.
+    """
+
+
+default_message_pool.register_message("mynode.v1", "FinishUpgradeResponse", FinishUpgradeResponse)
 
 
 @dataclass(eq=False, repr=False)
@@ -695,6 +717,16 @@ class StatusResponse(betterproto2.Message):
     The node's SQL workers. Their sessions are included in `sessions`.
     """
 
+    format: "int" = betterproto2.field(36, betterproto2.TYPE_UINT32)
+    """
+    The format that the cluster writes; see mynode/base/versions.py.
+    """
+
+    trial: "TrialStatus | None" = betterproto2.field(37, betterproto2.TYPE_MESSAGE, optional=True)
+    """
+    Absent unless an upgrade is on trial.
+    """
+
 
 default_message_pool.register_message("mynode.v1", "StatusResponse", StatusResponse)
 
@@ -727,6 +759,27 @@ class TransferLeadershipResponse(betterproto2.Message):
 
 
 default_message_pool.register_message("mynode.v1", "TransferLeadershipResponse", TransferLeadershipResponse)
+
+
+@dataclass(eq=False, repr=False)
+class TrialStatus(betterproto2.Message):
+    """
+    The time after an upgrade in which nodes can go back. It runs only while no member is older or silent.
+    """
+
+    remaining_ms: "int" = betterproto2.field(1, betterproto2.TYPE_UINT64)
+
+    older_nodes: "list[int]" = betterproto2.field(2, betterproto2.TYPE_UINT32, repeated=True)
+
+    silent_nodes: "list[int]" = betterproto2.field(3, betterproto2.TYPE_UINT32, repeated=True)
+
+    waiting_features: "list[str]" = betterproto2.field(4, betterproto2.TYPE_STRING, repeated=True)
+    """
+    What cannot be used until it has ended.
+    """
+
+
+default_message_pool.register_message("mynode.v1", "TrialStatus", TrialStatus)
 
 
 @dataclass(eq=False, repr=False)
