@@ -27,7 +27,9 @@ from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryErro
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId
 from mynode.base.security.cluster_token import TOKEN_FILE, ClusterToken
-from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE, UNFINISHED
+from mynode.storage.data_directory import CLUSTER_FILE, IDENTITY_FILE, UNFINISHED, DataDirectory
+from mynode.storage.raft_log import RaftLog
+from mynode.storage.raft_log.recovery import has_previous_format
 
 
 class ClusterPlan(Frozen):
@@ -115,6 +117,27 @@ def _cluster_id(directory: Path, nodes: int, replicas: int) -> str:
     except OSError as error:
         raise DataDirectoryError(f"cannot use data directory {directory}: {error.strerror}") from error
     return cluster_id
+
+
+def check_data_is_there(plan: ClusterPlan) -> None:
+    """Raise `DataDirectoryError` if a majority has lost its data, and would found another cluster beside the rest."""
+    lost = [node for node in plan.voters if not (plan.node_directory(node) / IDENTITY_FILE).exists()]
+    left = [plan.node_directory(node) for node in plan.voters if node not in lost]
+    if len(left) < len(lost) and any(map(_has_entries, left)):
+        ids, paths = ",".join(map(str, lost)), " ".join(map(str, left))
+        raise DataDirectoryError(
+            f"the nodes {ids} have no data in {plan.directory}, but others have",
+            hint=f"Keep it with `mynode recover {paths} --lost {ids} --data-dir NEW`, or use another directory.",
+        )
+
+
+def _has_entries(path: Path) -> bool:
+    """A first start that was interrupted leaves directories without any."""
+    with contextlib.closing(DataDirectory.open_existing(path)) as directory:
+        if has_previous_format(directory.disk):
+            return True
+        with contextlib.closing(RaftLog.open(directory.disk)) as raft_log:
+            return raft_log.last_index > 0
 
 
 def known_size(directory: Path) -> tuple[int, int] | None:

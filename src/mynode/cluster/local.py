@@ -23,6 +23,7 @@ from mynode.cluster import survey
 from mynode.cluster.directory import (
     ClusterPlan,
     check_addresses_free,
+    check_data_is_there,
     local_members,
     open_cluster_directory,
     write_node_configs,
@@ -58,6 +59,7 @@ def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path
     terminal = Terminal(sys.stdout)
     with open_cluster_directory(directory, members, replicas) as opened:
         check_addresses_free(opened.addresses)
+        check_data_is_there(opened)
         plan = replace(opened, proxy=_if_free("proxy", base_port - 2, terminal))
         # Only this machine reaches the nodes and the proxy, so the proxy's clients may count as local.
         trust = {} if "MYNODE_CERT_FILE" in os.environ else {"insecure": True}

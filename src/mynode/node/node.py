@@ -171,6 +171,7 @@ class Node:
         max_memory_bytes: limit for the whole process.
         work_bytes: `work_mem`, for sessions that have not set it.
         workers: without it, all sessions run in this process.
+        founds_with_all: see `RaftConfig`.
 
     Attributes:
         sql: the sessions of this process. The rest of the node is its *core*.
@@ -194,6 +195,7 @@ class Node:
         max_memory_bytes: int = maxsize,
         work_bytes: int = WORK_BYTES,
         workers: WorkerSetup | None = None,
+        founds_with_all: bool = False,
     ) -> None:
         self._shares = MemoryShares.of(max_memory_bytes)
         self._identity = identity
@@ -201,7 +203,7 @@ class Node:
         self._former_log = files.former_log
         self.displaced = trio.Event()
         self.unfitting: AsyncValue[tuple[LogIndex, Term] | None] = AsyncValue(None)
-        self._members = members
+        self._members, self._founds_with_all = members, founds_with_all
         self._timing = timing
         self._surroundings = surroundings
         self._backup = surroundings.backup or BackupSettings()
@@ -591,6 +593,7 @@ class Node:
             lease_reads=timing.lease_reads,
             is_gated=True,
             may_found=self._backup.own is None,
+            founds_with_all=self._founds_with_all,
             log_tail_bytes=self._shares.log_tail,
         )
         tail = raft_log.tail(config.log_tail_bytes)
@@ -649,8 +652,15 @@ class Node:
                 nursery.start_soon(self._make_archiver().run)
             if self._former_log != NO_FORMER_LOG:
                 nursery.start_soon(self._report_until_caught_up)
-            elif (target := self._backup.own) is not None:
-                nursery.start_soon(Founder(target, inbox=self._raft_inbox, raft=self.raft, health=self.health).run)
+            elif (target := self._backup.own) is not None or self._founds_with_all:
+                founder = Founder(
+                    target,
+                    waits_for_all=self._founds_with_all,
+                    inbox=self._raft_inbox,
+                    raft=self.raft,
+                    health=self.health,
+                )
+                nursery.start_soon(founder.run)
             if self.pool is not None:
                 nursery.start_soon(
                     Supervisor(self.pool, self.sql, self._locks, self.space, self._surroundings.dispatcher).run

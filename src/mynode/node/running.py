@@ -157,6 +157,11 @@ def _first_members(config: NodeConfig, advertised: Address, files: NodeFiles) ->
     return {} if config.join else {**config.members, config.node_id: advertised}
 
 
+def spans_machines(config: NodeConfig) -> bool:
+    """Whether some members can lose their disks while others keep theirs. Tests start a part of a cluster on one."""
+    return bool(config.peers) and not all(address.is_loopback for address in config.members.values())
+
+
 def timeouts_of(config: NodeConfig) -> Timeouts:
     """The limits for statements and idle transactions."""
     return Timeouts(
@@ -263,6 +268,7 @@ async def _run_once(
                 timeouts=timeouts_of(config),
                 max_memory_bytes=config.max_memory if account is None else account.part_bytes,
                 workers=None if forks is None else _worker_setup(config, forks, token),
+                founds_with_all=spans_machines(config),
             )
             _announce(config, files, forks)
             serve_here = partial(

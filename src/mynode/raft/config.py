@@ -51,6 +51,11 @@ class RaftConfig:
     """As a leader, append no proposal before the caller has seen it in `Effects.offered` and sent `events.Admit`."""
     may_found: bool = True
     """If false, the node helps no empty log to win an election until `events.AllowFounding`. It can still join."""
+    founds_with_all: bool = False
+    """If true, an empty log wins no election until every voter has shown that its own is empty too.
+
+    A majority of empty logs may have lost their disks, while another voter still has the cluster's data.
+    """
 
 
 @dataclass(frozen=True, slots=True)

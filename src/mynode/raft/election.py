@@ -30,6 +30,8 @@ class Election:
     def __init__(self, state: NodeState) -> None:
         self._state = state
         self._votes: set[NodeId] = set()
+        self._seen_empty = {state.node_id}
+        """The nodes that have asked or voted for an empty log; see `RaftConfig.founds_with_all`."""
         self._timeout = 0
         self._deadline = 0
         # A restarted node has forgotten its promises (see `lease`), so it acts as if it had just heard a leader.
@@ -144,11 +146,15 @@ class Election:
             current = state.role is Role.CANDIDATE and response.term == state.term
         if current:
             self._votes.add(voter)
+            if not state.log.last_index:
+                self._seen_empty.add(voter)
 
     @property
     def won(self) -> bool:
-        """Whether a majority has voted for this node."""
-        return self._state.has_majority(self._votes)
+        """Whether a majority has voted for this node, and it would not found a cluster in place of an existing one."""
+        state = self._state
+        needs_all = state.config.founds_with_all and not state.log.last_index
+        return state.has_majority(self._votes) and (not needs_all or self._seen_empty >= {*state.membership.voters})
 
     def _other_voters(self) -> list[NodeId]:
         return [each for each in self._state.membership.voters if each != self._state.node_id]
@@ -168,6 +174,8 @@ class Election:
 
     def consider(self, candidate: NodeId, request: VoteRequest) -> None:
         """Answer a request of this term, or a pre-vote for a later term. A vote is sent once it is durable."""
+        if not request.last_index:
+            self._seen_empty.add(candidate)
         if request.pre_vote:
             granted = request.term > self._state.term and self._is_up_to_date(request)
             answer_term = request.term if granted else self._state.term

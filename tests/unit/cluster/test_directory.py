@@ -1,13 +1,25 @@
 from __future__ import annotations
 
 import socket
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 
+from mynode.base.disk.real import RealDisk
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
-from mynode.cluster.directory import check_addresses_free, local_members, open_cluster_directory, write_node_configs
+from mynode.cluster.directory import (
+    check_addresses_free,
+    check_data_is_there,
+    local_members,
+    open_cluster_directory,
+    write_node_configs,
+)
 from mynode.config import load_config
+from mynode.raft.effects import HardState, Persist
+from mynode.raft.messages import Entry, EntryKind
+from mynode.storage.data_directory import DataDirectory
+from mynode.storage.raft_log import RaftLog
 
 
 def test_the_cluster_id_is_made_once_and_kept(tmp_path: Path) -> None:
@@ -86,3 +98,20 @@ def test_an_interrupted_restore_does_not_become_an_empty_cluster(tmp_path: Path)
     (tmp_path / "unfinished").mkdir()
     with pytest.raises(DataDirectoryError, match="not finished"), open_cluster_directory(tmp_path, local_members(1, 1)):
         pass
+
+
+@pytest.mark.parametrize("left", range(6))
+def test_a_majority_without_data_is_not_started_beside_the_rest(tmp_path: Path, left: int) -> None:
+    with open_cluster_directory(tmp_path, local_members(5, 9601)) as plan:
+        for node in range(1, left + 1):
+            DataDirectory.open(plan.node_directory(node), node, plan.cluster_id).close()
+        check_data_is_there(plan)  # The first start was interrupted.
+        for node in range(1, left + 1):
+            with closing(RaftLog.open(RealDisk(plan.node_directory(node)))) as raft_log:
+                raft_log.append([Persist(1, HardState(1, None), (Entry(1, 1, EntryKind.NOOP, b"", b""),))])
+        if left not in (1, 2):
+            check_data_is_there(plan)
+            return
+        with pytest.raises(DataDirectoryError, match="3,4,5 have no data") as caught:
+            check_data_is_there(plan)
+    assert f"mynode recover {plan.node_directory(1)} " in str(caught.value.hint)

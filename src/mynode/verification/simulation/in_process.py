@@ -357,6 +357,7 @@ class InProcessCluster:
         muted: the nodes whose replies do not reach clients, although requests reach the nodes.
         keyrings: those of the nodes that are in the cluster's roster.
         core_sessions: see `WorkerSetup`.
+        founds_with_all: see `RaftConfig`.
         clocks: each node's clock, which it keeps across restarts.
         lost_control_share: the share of the clients' requests to cancel a statement that is lost, from 0 to 1.
         hang_up_share: the share of client messages after which the connection breaks, before any reply.
@@ -389,6 +390,7 @@ class InProcessCluster:
         self.muted: set[NodeId] = set()
         self.lost_control_share = 0.0
         self.core_sessions = 0
+        self.founds_with_all = False
         self.hang_up_share = self.repeated_move_share = 0.0
         self.keyrings: dict[NodeId, Keyring] = {}
         self.clocks: dict[NodeId, NodeClock] = {}
@@ -543,6 +545,7 @@ class InProcessCluster:
             max_memory_bytes=self._max_memory_bytes,
             work_bytes=self._work_bytes,
             workers=self._worker_setup(node_id, surroundings),
+            founds_with_all=self.founds_with_all,
         )
         self.network.nodes[node_id] = node
         self._ended[node_id] = trio.Event()
