@@ -45,6 +45,38 @@ async def restore(files: list[Path], directory: Path, *options: str) -> None:
     assert code == 0, said
 
 
+async def test_files_are_encrypted_like_the_continuous_backup(tmp_path: Path) -> None:
+    plain, full, more, key, data = [tmp_path / name for name in ("plain", "full", "more", "key", "data")]
+    key.write_text("k" * 32)
+    data.mkdir()
+    async with real_cluster(data, nodes=1, settings={"backup_key_file": str(key)}) as cluster:
+        await cluster.wait_for_leader()
+        async with mynode.trio.connect(addresses(cluster)) as client:
+            await client.execute("CREATE TABLE t AS SELECT 'a secret' AS v")
+            await back_up(cluster, plain)
+            await client.execute(f"ALTER SYSTEM SET backup_url = '{(tmp_path / 'store').as_uri()}'")
+            assert "encrypted" in await back_up(cluster, full)
+            await client.execute("INSERT INTO t VALUES ('another secret')")
+            await back_up(cluster, more, "--since", str(full))
+        assert [b" secret" in file.read_bytes() for file in (plain, full, more)] == [True, False, False]
+
+        await cluster.kill()
+        key.with_name("old").write_text(key.read_text())
+        key.write_text("n" * 32)
+        await cluster.start()
+        await cluster.wait_for_leader()
+        options = ("--since", str(more), "--cluster-token-file", str(cluster.plan.token_file))
+        code, said = await run_mynode("backup", str(tmp_path / "third"), addresses(cluster), *options)
+        assert (code, "encrypted with another key" in said) == (2, True), said
+
+    await restore([full, more], restored := tmp_path / "restored", "--backup-key-file", str(key.with_name("old")))
+    async with (
+        real_cluster(restored, nodes=1, cluster_id=id_of(restored)) as cluster,
+        mynode.trio.connect(addresses(cluster)) as client,
+    ):
+        assert (await client.execute("SELECT count(*) FROM t", timeout=60)).rows == [(2,)]
+
+
 async def test_a_backup_under_load_becomes_a_new_cluster(tmp_path: Path) -> None:
     """The client goes on with the new cluster, as if its statements had simply taken long."""
     full, more, first, second, third = [tmp_path / name for name in ("full", "more", "first", "second", "third")]

@@ -11,6 +11,8 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
+from mynode.backup.chain import open_backups
+from mynode.backup.continuous.sealing import read_key
 from mynode.base.security.join_token import JoinToken
 from mynode.testing.cluster import free_addresses
 
@@ -106,7 +108,8 @@ def test_refusals_a_restart_and_a_restored_file(site):
     assert site.query("SHOW history_retention", "a") == [("auto",)]
 
     site.run("backup", "full", "--data-dir", "a")
-    site.run("restore", "full", "--data-dir", "restored", "--nodes", 1)
+    assert "full is encrypted" in site.run("restore", "full", "--data-dir", "restored", code=2)
+    site.run("restore", "full", "--backup-key-file", "a/recovery-key", "--data-dir", "restored", "--nodes", 1)
     site.start("d", "init", "--from", "restored")
     assert site.query("SELECT n, current_setting('backup_url') FROM t", "d") == [(7, "")]
 
@@ -144,7 +147,9 @@ def test_secrets_are_replaced_while_a_member_is_down(site):
 
     site.run("backup", "full", "--data-dir", "d")
     site.kill("d")
-    public = site.run("dump", "d", "--entries", 1000).encode() + (site.directory / "full").read_bytes()
+    public = site.run("dump", "d", "--entries", 1000).encode()
+    with open_backups([site.directory / "full"], read_key(site.directory / "new-key")) as (backup,):
+        public += b"".join(key + (value or b"") for key, (_, value) in backup.records())
     public += b"".join(each.read_bytes() for each in site.directory.glob("*.log"))
     new = [site.read(name) for name in ("b/ca.key", "b/cluster-token", "new-key")] + [site.read("a/join-token-1")[-64:]]
     assert [each for each in (*new, *old) if each.removeprefix(BEGIN)[48:64].encode() in public] == []

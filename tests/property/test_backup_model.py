@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from itertools import chain, starmap
 from pathlib import Path
 from random import Random
 
@@ -10,8 +11,9 @@ import pytest
 
 from mynode.backup import extraction
 from mynode.backup.chain import known_ranges, open_backups
+from mynode.backup.encryption import file_key
 from mynode.backup.extraction import Extraction, KnownRanges
-from mynode.backup.format import FORMAT, MAGIC, Title, encode_block, read_blocks
+from mynode.backup.format import FORMAT, MAGIC, FileEncoder, Title, encode_block, read_blocks
 from mynode.base.errors import ConfigError, CorruptionError
 from mynode.storage.tree import Tree
 from tests.support.examples import seeds
@@ -107,6 +109,30 @@ def test_every_flipped_bit_and_every_cut_is_noticed(tmp_path: Path) -> None:
         damaged.write_bytes(content)
         with pytest.raises((CorruptionError, ConfigError)), open_backups([damaged]) as backups:
             list(backups[-1].records())
+
+
+def test_an_encrypted_file_shows_nothing_and_every_change_is_noticed(tmp_path: Path) -> None:
+    editor = Tree.empty().edit()
+    editor.put(b"a secret key", 1, b"a secret value")
+    blocks, key, path = Extraction(editor.commit(), 0), b"k" * 32, tmp_path / "full"
+    encoder = FileEncoder(Title("c", 1, 1000, "its id"), file_key(key, "its id"))
+    made = filter(None, chain(blocks.changed(b"", None), blocks.finish()))
+    data = encoder.beginning + b"".join(starmap(encoder.stored, enumerate(made, 1)))
+
+    def read(content: bytes, key: bytes | None) -> list[bytes]:
+        path.write_bytes(content)
+        with open_backups([path], key) as backups:
+            return [key for key, _ in backups[-1].records()]
+
+    assert b"secret" not in data
+    assert read(data, key) == [b"a secret key"]
+    for other, words in ((None, "is encrypted"), (b"o" * 32, "another key")):
+        with pytest.raises(ConfigError, match=words):
+            read(data, other)
+    wrong = [bytes(value ^ 4 if at == here else value for at, value in enumerate(data)) for here in range(len(data))]
+    for content in [*wrong, *(data[:end] for end in range(len(data))), data + b"\0"]:
+        with pytest.raises((CorruptionError, ConfigError)):
+            read(content, key)
 
 
 def test_files_that_do_not_follow_each_other_are_named(tmp_path: Path) -> None:

@@ -272,6 +272,9 @@ class ScriptedNode:
         await trio.lowlevel.checkpoint()
         return ReadView(0, Tree.empty()), 0
 
+    def key_of_backup_files(self, view: ReadView) -> bytes | None:
+        return None
+
     @contextmanager
     def counting(self, sent: SentMessages) -> Iterator[None]:
         self.watchers.append(sent)

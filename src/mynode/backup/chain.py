@@ -10,6 +10,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from pathlib import Path
 
+from mynode.backup.encryption import file_key
 from mynode.backup.format import Block, End, Records, Title, Unchanged, read_blocks
 from mynode.base.errors import ConfigError, CorruptionError
 from mynode.storage.nodes import Record
@@ -91,11 +92,11 @@ class Backup:
 
 
 @contextmanager
-def open_backups(paths: Sequence[Path]) -> Iterator[list[Backup]]:
-    """Open a full backup and the incremental ones that continue it, in this order.
+def open_backups(paths: Sequence[Path], key: bytes | None = None) -> Iterator[list[Backup]]:
+    """Open a full backup and the incremental ones that continue it, in this order. Some may be encrypted with `key`.
 
     Raises:
-        ConfigError: a file does not exist, is not a backup, or does not continue the one before it.
+        ConfigError: a file does not exist, is not a backup, needs another key, or does not continue the one before it.
         CorruptionError: a file is damaged.
     """
     with ExitStack() as opened:
@@ -105,7 +106,8 @@ def open_backups(paths: Sequence[Path]) -> Iterator[list[Backup]]:
                 file = opened.enter_context(path.open("rb"))
             except OSError as error:
                 raise ConfigError(f"cannot read the backup {path}: {error.strerror}") from error
-            backups.append(Backup(path, read_blocks(file, str(path)), backups[-1] if backups else None))
+            blocks = read_blocks(file, str(path), lambda title: key and file_key(key, title.id))
+            backups.append(Backup(path, blocks, backups[-1] if backups else None))
         yield backups
 
 

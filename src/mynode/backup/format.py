@@ -31,18 +31,22 @@ The file begins with the line `MyNode backup 1`. Then come blocks, numbered from
 | 3    | end       | the number of all records, unchanged ones included                                            |
 
 The title comes first and the end last, with nothing after it.
+
+An encrypted file begins with `MyNode backup 2`. Its title is not encrypted, and is followed by the id of its key. Each
+later block is stored as a length of 4 bytes and the block's encrypted form; see `encryption`.
 """
 
 from __future__ import annotations
 
 import struct
-from collections.abc import Iterator, Sequence
+from collections.abc import Callable, Iterator, Sequence
 from typing import BinaryIO, Final, TypeAlias
 
 import google_crc32c
 import msgpack
 import msgspec
 
+from mynode.backup.encryption import KEY_ID_BYTES, TAG_BYTES, BlockCipher
 from mynode.base.errors import ConfigError, CorruptionError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import Version
@@ -52,6 +56,7 @@ from mynode.storage.nodes import Record
 RANGE_BYTES: Final = 32 * KIB
 MAGIC: Final = b"MyNode backup "
 FORMAT: Final = b"1\n"
+_ENCRYPTED: Final = b"2\n"
 _HEADER: Final = struct.Struct("<II")
 _LENGTH: Final = struct.Struct("<I")
 
@@ -116,32 +121,69 @@ def decode_block(number: int, data: bytes) -> Block | None:
     return block
 
 
-def read_blocks(file: BinaryIO, name: str) -> Iterator[Block]:
+class FileEncoder:
+    """Makes the bytes of a file, which are encrypted if it has a `key` (`encryption.file_key`).
+
+    Attributes:
+        beginning: what comes before block 1.
+    """
+
+    def __init__(self, title: Title, key: bytes | None) -> None:
+        first = encode_block(0, title)
+        self._cipher = cipher = None if key is None else BlockCipher(key, first)
+        self.beginning = MAGIC + (FORMAT + first if cipher is None else _ENCRYPTED + first + cipher.key_id)
+
+    def stored(self, number: int, block: bytes) -> bytes:
+        """The stored form of an encoded block."""
+        if self._cipher is None:
+            return block
+        return _LENGTH.pack(len(block) + TAG_BYTES) + self._cipher.encrypt(number, block)
+
+
+def read_blocks(file: BinaryIO, name: str, key_of: Callable[[Title], bytes | None] = lambda _: None) -> Iterator[Block]:
     """All blocks of a backup, each checked. `name` is the file's name for errors.
 
+    If the file is encrypted, `key_of` is asked for its key when the block after the title is read.
+
     Raises:
-        ConfigError: the file is not a backup, or another version of MyNode wrote it.
+        ConfigError: the file is not a backup, another version of MyNode wrote it, or its key is wrong or missing.
         CorruptionError: the file is damaged or incomplete.
         OSError: it cannot be read.
     """
     start = file.read(len(MAGIC) + len(FORMAT))
     if not start.startswith(MAGIC):
         raise ConfigError(f"{name} is not a backup")
-    if not start.endswith(FORMAT):
+    if not start.endswith((FORMAT, _ENCRYPTED)):
         raise ConfigError(f"{name} was written by another version of MyNode")
     offset, number = len(start), 0
     block: Block | None = None
+    cipher: BlockCipher | None = None
     while not isinstance(block, End):
-        header = file.read(_HEADER.size)
-        length = _HEADER.unpack(header)[1] if len(header) == _HEADER.size else 0
+        header_bytes = _HEADER.size if cipher is None else _LENGTH.size
+        header = file.read(header_bytes)
+        length = _LENGTH.unpack(header[-_LENGTH.size :])[0] if len(header) == header_bytes else 0
         # A damaged length must not fill the memory.
-        content = file.read(length) if length <= MAX_MESSAGE_BYTES else b""
+        content = file.read(length) if length <= MAX_MESSAGE_BYTES + TAG_BYTES else b""
         if len(content) < length or not length:
             raise CorruptionError("the backup ends here, or is damaged", file=name, offset=offset)
-        block = decode_block(number, header + content)
+        data = header + content if cipher is None else cipher.decrypt(number, content)
+        block = None if data is None else decode_block(number, data)
         if block is None or isinstance(block, Title) != (number == 0):
             raise CorruptionError("the backup is damaged: a checksum is wrong", file=name, offset=offset)
         yield block
         offset, number = offset + len(header) + length, number + 1
+        if isinstance(block, Title) and start.endswith(_ENCRYPTED):
+            cipher = _cipher(name, key_of(block), header + content, file.read(KEY_ID_BYTES))
+            offset += KEY_ID_BYTES
     if file.read(1):
         raise CorruptionError("the backup is damaged: something follows its end", file=name, offset=offset)
+
+
+def _cipher(name: str, key: bytes | None, title: bytes, key_id: bytes) -> BlockCipher:
+    if key is None:
+        raise ConfigError(
+            f"{name} is encrypted", hint="Give --backup-key-file the continuous backup's key (the recovery key)."
+        )
+    if (cipher := BlockCipher(key, title)).key_id != key_id:
+        raise ConfigError(f"{name} was encrypted with another key")
+    return cipher

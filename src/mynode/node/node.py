@@ -813,6 +813,10 @@ class Node:
         view = await self.sql.new_cleaner().fold(await self._access.open_fresh_view(), is_urgent=True)
         return view, self.clock.now_ms()
 
+    def key_of_backup_files(self, view: ReadView) -> bytes | None:
+        """See `ClusterPort.key_of_backup_files`."""
+        return self._backup.key_of_files(view)
+
     async def release_sequences(self) -> None:
         """See `ReleaseSequences`."""
         await self._raft_client.release_sequences()

@@ -15,6 +15,7 @@ from grpclib.server import Stream
 
 from mynode.actors.plumbing.ports import ClusterPort
 from mynode.backup import extraction
+from mynode.backup.encryption import file_key
 from mynode.backup.format import Title
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
@@ -48,11 +49,10 @@ async def send_backup(
     cluster_id = (await cluster.members()).cluster_id
     if request.since and (request.cluster_id != cluster_id or request.since > view.version):
         raise ConfigError(f"the last backup belongs to cluster {request.cluster_id}, but this is cluster {cluster_id}")
-    await in_asyncio(
-        stream.send_message(
-            BackupPart(cluster_id=cluster_id, version=view.version, records=view.tree.count, time_ms=time_ms)
-        )
-    )
+    first = BackupPart(cluster_id=cluster_id, version=view.version, records=view.tree.count, time_ms=time_ms)
+    if (key := cluster.key_of_backup_files(view)) is not None:
+        first.key, first.last_key = file_key(key, request.file_id), file_key(key, request.last_file_id)
+    await in_asyncio(stream.send_message(first))
     blocks = extraction.Extraction(view.tree, request.since)
     if request.since:
         is_last = False
@@ -97,7 +97,7 @@ class IncomingBackup:
     ) -> None:
         self._call = call
         self._ranges = ranges
-        self._batch = list(islice(ranges, _RANGES_AT_ONCE))
+        self._batch: list[tuple[bytes, int]] = []
         self.beginning, *self._parts = parts
 
     async def blocks(self) -> list[bytes]:
@@ -108,7 +108,8 @@ class IncomingBackup:
         return [part.block for part in parts if part.block]
 
     def _next_ranges(self) -> BackupRequest:
-        batch, self._batch = self._batch, list(islice(self._ranges, _RANGES_AT_ONCE))
+        batch = self._batch or list(islice(self._ranges, _RANGES_AT_ONCE))
+        self._batch = list(islice(self._ranges, _RANGES_AT_ONCE))
         return BackupRequest(
             lows=[low for low, _ in batch],
             counts=[count for _, count in batch],
@@ -121,15 +122,20 @@ async def open_backup(
     address: Address,
     token: ClusterToken | None,
     access: Access,
+    file_id: str,
     last: Title | None,
     ranges: Iterable[tuple[bytes, int]] = (),
 ) -> AsyncIterator[IncomingBackup]:
     """Ask the node at `address` for a backup. For an increment, pass the `last` backup and its `ranges`.
 
+    The ranges are read only after the entry, so they may need `beginning.last_key`.
+
     Raises, on entry:
         ConnectionFailedError: no node answers there.
         NodeRefusedError: the node refuses; its own error is the `__cause__`, if there is one.
     """
-    hello = BackupRequest() if last is None else BackupRequest(cluster_id=last.cluster_id, since=last.version)
+    hello = BackupRequest(file_id=file_id)
+    if last is not None:
+        hello.cluster_id, hello.since, hello.last_file_id = last.cluster_id, last.version, last.id
     async with open_call(address, BACKUP, hello=hello, token=token, access=access) as call:
         yield IncomingBackup(call, await call.receive(), iter(ranges))

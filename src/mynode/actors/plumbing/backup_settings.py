@@ -16,6 +16,7 @@ from mynode.base.errors import ConfigError
 from mynode.base.frozen import replace
 from mynode.base.limits import BACKUP_RETENTION_S
 from mynode.base.security.keyring import Keyring
+from mynode.mvcc.cluster_version import has_newest_format
 from mynode.mvcc.roster import roster_of
 from mynode.mvcc.view import ReadView
 from mynode.session.settings import BACKUP_AGE, BACKUP_RETENTION, BACKUP_URL
@@ -68,10 +69,18 @@ class BackupSettings:
             retention_s = BACKUP_AGE.number(BACKUP_RETENTION, stored[BACKUP_RETENTION])
         if self.own is not None and url == self.own.archive.url:
             return replace(self.own, retention_s=retention_s)
+        key, store = self._secrets(view)
+        return replace(self._opened(url, key, tuple(store.items())), retention_s=retention_s)
+
+    def key_of_files(self, view: ReadView) -> bytes | None:
+        """Backups in single files are encrypted if the continuous one is, except during a trial. Raises `ConfigError`."""
+        return self._secrets(view)[0] if self.url(view) and has_newest_format(view) else None
+
+    def _secrets(self, view: ReadView) -> tuple[bytes | None, dict[str, str]]:
         key, store = self._key, {}
         if (roster := roster_of(view)) is not None and self._keyring is not None:
             secrets = self._keyring.secrets_in(roster)
             key, store = secrets.backup_key, dict(secrets.store)
         elif roster is not None and key is None:
             raise ConfigError("this node was added by hand, and has no backup_key_file")
-        return replace(self._opened(url, key, tuple(store.items())), retention_s=retention_s)
+        return key, store

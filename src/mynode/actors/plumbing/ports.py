@@ -358,6 +358,9 @@ class ClusterPort(Protocol):
             ShuttingDownError: the node is stopping, or too busy.
         """
 
+    def key_of_backup_files(self, view: ReadView) -> bytes | None:
+        """The key with which a backup of this view is to be encrypted, if any. Raises `ConfigError`."""
+
     async def transfer_leadership(self, to: NodeId | None) -> NodeId:
         """Hand leadership over and return the id of the new leader. None chooses the most up-to-date voter.
 

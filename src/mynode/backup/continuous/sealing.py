@@ -59,14 +59,14 @@ class Seal:
     def __init__(self, url: str, key: bytes | None) -> None:
         self._url = url
         self._key = key
-        self._key_id = _NO_KEY if key is None else _derived(key, b"key id")[: len(_NO_KEY)]
+        self._key_id = _NO_KEY if key is None else derived_key(key, b"key id")[: len(_NO_KEY)]
 
     def wrap(self, name: str, content: bytes) -> bytes:
         """What to store under this name. No two results are the same."""
         header, body = _TITLE + self._key_id + secrets.token_bytes(_SALT_BYTES), zstd.compress(content, level=1)
         if self._key is None:
             return header + body + _checksum(name, header, body)
-        return header + AESGCM(_derived(self._key, header)).encrypt(_NONCE, body, name.encode())
+        return header + AESGCM(derived_key(self._key, header)).encrypt(_NONCE, body, name.encode())
 
     def unwrap(self, name: str, stored: bytes, *, is_first: bool = False) -> bytes:
         """The content of a file. Once the first has shown that key and format are right, any difference is damage.
@@ -85,7 +85,7 @@ class Seal:
                 raise damaged
         else:
             try:
-                body = AESGCM(_derived(self._key, header)).decrypt(_NONCE, body, name.encode())
+                body = AESGCM(derived_key(self._key, header)).decrypt(_NONCE, body, name.encode())
             except InvalidTag:
                 raise damaged from None
         return zstd.decompress(body)
@@ -102,7 +102,8 @@ class Seal:
         raise ConfigError(f"the backup at {self._url} was encrypted with another key")
 
 
-def _derived(key: bytes, purpose: bytes) -> bytes:
+def derived_key(key: bytes, purpose: bytes) -> bytes:
+    """32 bytes that reveal neither the key nor those for another purpose."""
     return HKDF(SHA256(), 32, None, purpose).derive(key)
 
 

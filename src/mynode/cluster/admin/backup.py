@@ -1,6 +1,7 @@
 """`mynode backup`: copies the state of a running cluster into a file.
 
 The file is written as `FILE.unfinished`, synced, and renamed at the end. So a file with the final name is complete.
+It is encrypted if the node sends a key, as it does when the continuous backup is encrypted.
 """
 
 from __future__ import annotations
@@ -14,7 +15,7 @@ from typing import BinaryIO
 import trio
 
 from mynode.backup.chain import known_ranges
-from mynode.backup.format import FORMAT, MAGIC, End, Records, Title, Unchanged, decode_block, encode_block, read_blocks
+from mynode.backup.format import End, FileEncoder, Records, Title, Unchanged, decode_block, read_blocks
 from mynode.base.address import Address
 from mynode.base.disk import durable
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError
@@ -50,7 +51,7 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
         if path.exists():  # Another backup to this path has just finished.
             raise ConfigError(f"{path} exists already")
         try:
-            title, progress = trio.run(_from_any_node, cluster, token, since, file)
+            title, progress, is_encrypted = trio.run(_from_any_node, cluster, token, since, file)
             durable.publish(draft, path)
         except BaseException as error:
             draft.unlink(missing_ok=True)
@@ -58,13 +59,14 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
                 token_for(cluster, token_file)  # If the file is missing, that is the better explanation.
             raise
     kind = "the cluster" if title.base_name is None else f"what has changed since {title.base_name}"
-    sys.stdout.write(f"{path}: {kind}, as of version {title.version:,}, {progress.bytes:,} bytes\n")
+    how = ", encrypted with the continuous backup's key" * is_encrypted
+    sys.stdout.write(f"{path}: {kind}, as of version {title.version:,}, {progress.bytes:,} bytes{how}\n")
     return EXIT_DONE
 
 
 async def _from_any_node(
     cluster: Target, token: ClusterToken | None, since: Path | None, file: BinaryIO
-) -> tuple[Title, Progress]:
+) -> tuple[Title, Progress, bool]:
     """Copy from the first node that can send everything."""
     failure: ConnectionFailedError | NodeRefusedError | None = None
     async with open_bridge():
@@ -84,31 +86,39 @@ async def _from_any_node(
 
 async def _copy(
     address: Address, token: ClusterToken | None, access: Access, since: Path | None, file: BinaryIO
-) -> tuple[Title, Progress]:
+) -> tuple[Title, Progress, bool]:
+    file_id = secrets.token_hex(16)  # Each attempt has its own, and so its own key.
     if since is None:
-        async with open_backup(address, token, access, None) as incoming:
-            return await _receive(incoming, file)
+        async with open_backup(address, token, access, file_id, None) as incoming:
+            return await _receive(incoming, file, file_id)
+
+    def last_key(_: Title) -> bytes:
+        if not incoming.beginning.last_key:
+            raise ConfigError(f"{since} is encrypted, but this node encrypts no backups", hint="Leave --since out.")
+        return incoming.beginning.last_key
+
     with since.open("rb") as last_file:
-        blocks = read_blocks(last_file, str(since))
+        blocks = read_blocks(last_file, str(since), last_key)
         last = next(blocks)
         assert isinstance(last, Title)
-        async with open_backup(address, token, access, last, known_ranges(blocks)) as incoming:
-            return await _receive(incoming, file, last.id, since.name)
+        async with open_backup(address, token, access, file_id, last, known_ranges(blocks)) as incoming:
+            return await _receive(incoming, file, file_id, last.id, since.name)
 
 
 async def _receive(
-    incoming: IncomingBackup, file: BinaryIO, base_id: str | None = None, base_name: str | None = None
-) -> tuple[Title, Progress]:
-    """Write the title, then all blocks unchanged, after verifying their checksums."""
+    incoming: IncomingBackup, file: BinaryIO, file_id: str, base_id: str | None = None, base_name: str | None = None
+) -> tuple[Title, Progress, bool]:
+    """Write the title, then all blocks, after verifying their checksums. Also returns whether they are encrypted."""
     about = incoming.beginning
-    title = Title(about.cluster_id, about.version, about.time_ms, secrets.token_hex(8), base_id, base_name)
-    progress = Progress("copied", about.records)
-    await trio.to_thread.run_sync(file.write, MAGIC + FORMAT + encode_block(0, title))
+    title = Title(about.cluster_id, about.version, about.time_ms, file_id, base_id, base_name)
+    progress, encoder = Progress("copied", about.records), FileEncoder(title, about.key or None)
+    await trio.to_thread.run_sync(file.write, encoder.beginning)
     number, is_complete = 0, False
     while not is_complete:
-        data = await incoming.blocks()
-        for each in data:
+        data = []
+        for each in await incoming.blocks():
             number += 1
+            data.append(encoder.stored(number, each))
             match decode_block(number, each):
                 case Records(_, keys):
                     progress.add(len(keys), len(each))
@@ -121,4 +131,4 @@ async def _receive(
         await trio.to_thread.run_sync(file.write, b"".join(data))
     progress.end()
     file.flush()
-    return title, progress
+    return title, progress, bool(about.key)

@@ -12,6 +12,7 @@ from time import time_ns
 from mynode.backup.chain import open_backups
 from mynode.backup.continuous.archive import Archive, open_archive
 from mynode.backup.continuous.replay import Moment, existing_manifest, find_moment, state_at
+from mynode.backup.continuous.sealing import read_key
 from mynode.backup.format import Title
 from mynode.backup.new_cluster import make_nodes, new_directory, scratch_tree
 from mynode.base.disk.real import RealDisk
@@ -53,7 +54,8 @@ def restore(sources: Sequence[str], directory: Path, nodes: int, at: str | None,
         archive = open_archive(sources[0], key_file)
         time_ms = restore_moment(archive, find_moment(existing_manifest(archive), time_ms), directory, nodes)
     else:
-        time_ms = _restore_files(list(map(Path, sources)), directory, nodes, time_ms)
+        backup_key = None if key_file is None else read_key(key_file)
+        time_ms = _restore_files(list(map(Path, sources)), backup_key, directory, nodes, time_ms)
     time = datetime.fromtimestamp(time_ms / 1000, UTC)
     sys.stdout.write(f"{directory}: a new cluster with the data as of {time:%Y-%m-%d %H:%M:%S} UTC\n")
     return EXIT_DONE
@@ -69,14 +71,16 @@ def restore_moment(archive: Archive, moment: Moment, directory: Path, nodes: int
     return moment.time_ms
 
 
-def _restore_files(paths: Sequence[Path], directory: Path, nodes: int, time_ms: int | None) -> int:
-    with open_backups(paths) as backups:
+def _restore_files(
+    paths: Sequence[Path], backup_key: bytes | None, directory: Path, nodes: int, time_ms: int | None
+) -> int:
+    with open_backups(paths, backup_key) as backups:
         titles = [backup.title for backup in backups]
     used = paths if time_ms is None else paths[: _first_since(time_ms, titles)]
-    then = None if time_ms is None else _version_at(used, time_ms)
-    with open_backups(used) as backups:
-        version = backups[-1].title.version
-        records = backups[-1].records() if then is None else _records_at(used, then, directory / UNFINISHED)
+    then = None if time_ms is None else _version_at(used, backup_key, time_ms)
+    with open_backups(used, backup_key) as backups:
+        version, scratch = backups[-1].title.version, directory / UNFINISHED
+        records = backups[-1].records() if then is None else _records_at(used, backup_key, then, scratch)
         make_cluster(directory, nodes, _in_chunks(records), version)
     return time_ms or titles[-1].time_ms
 
@@ -129,9 +133,9 @@ def _first_since(time_ms: int, titles: Sequence[Title]) -> int:
     raise ConfigError("the newest backup was made before the time that --at names", hint="Leave --at out.")
 
 
-def _version_at(paths: Sequence[Path], time_ms: int) -> Version:
+def _version_at(paths: Sequence[Path], backup_key: bytes | None, time_ms: int) -> Version:
     """The newest version at that time. Raises `ConfigError` if the history does not have it."""
-    with open_backups(paths) as backups:
+    with open_backups(paths, backup_key) as backups:
         editor = Tree.empty().edit()
         for key, (written, value) in backups[-1].records():
             if HORIZON_KEY <= key <= RETENTION_KEY:
@@ -146,9 +150,11 @@ def _version_at(paths: Sequence[Path], time_ms: int) -> Version:
     return then
 
 
-def _records_at(paths: Sequence[Path], then: Version, scratch: Path) -> Iterator[tuple[bytes, Record]]:
+def _records_at(
+    paths: Sequence[Path], backup_key: bytes | None, then: Version, scratch: Path
+) -> Iterator[tuple[bytes, Record]]:
     """The records as of a version. The history since then is put into a file in `scratch`, to look keys up."""
-    with open_backups(paths) as history, open_backups(paths) as backups:
+    with open_backups(paths, backup_key) as history, open_backups(paths, backup_key) as backups:
         first = history_key(then + 1)
         needed = ((key, record) for key, record in history[-1].records() if key == RETENTION_KEY or key >= first)
         with scratch_tree(scratch, needed) as tree:

@@ -135,6 +135,13 @@ class BackupPart(betterproto2.Message):
     In all other messages: the next block of the backup. If it is empty, the node waits for more ranges.
     """
 
+    key: "bytes" = betterproto2.field(6, betterproto2.TYPE_BYTES)
+    """
+    In the first message, if the continuous backup is encrypted: the keys of the new file and of the last backup.
+    """
+
+    last_key: "bytes" = betterproto2.field(7, betterproto2.TYPE_BYTES)
+
 
 default_message_pool.register_message("mynode.v1", "BackupPart", BackupPart)
 
@@ -159,6 +166,13 @@ class BackupRequest(betterproto2.Message):
     """
     Where the last of them ends; empty for the last range of all.
     """
+
+    file_id: "str" = betterproto2.field(6, betterproto2.TYPE_STRING)
+    """
+    In the first message: the random ids in the titles of the new file and of the last backup.
+    """
+
+    last_file_id: "str" = betterproto2.field(7, betterproto2.TYPE_STRING)
 
 
 default_message_pool.register_message("mynode.v1", "BackupRequest", BackupRequest)
