@@ -57,6 +57,14 @@ def test_what_a_store_does(relay, url, tmp_path):
     assert (store.get("manifest"), store.names(), store.get("data/2")) == (b"second", ["data/2"], b"data/2")
 
 
+def test_a_bucket_finds_out_whether_its_server_checks_conditions(relay):
+    store = open_store("s3://acme-backups/probed")
+    assert not store.swaps_atomically(), "rclone ignores If-Match"
+    for fault in (s3.PRECONDITION_FAILED, (404, "NoSuchKey")):
+        relay.fault = {"PUT": fault}.get
+        assert store.swaps_atomically()
+
+
 def test_a_bucket_on_a_bad_day(relay):
     store = open_store("s3://acme-backups/many")
     assert len(set(store.names())) == 1_010

@@ -6,6 +6,7 @@ import pytest
 import trio
 
 from mynode.actors.plumbing import backup_writer
+from mynode.actors.plumbing.backup_settings import BackupSettings
 from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.backup.continuous import manifest as manifests
 from mynode.backup.continuous import replay
@@ -17,10 +18,12 @@ from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigError, CorruptionError, NoQuorumError, StoreError
 from mynode.base.sql_errors import ReservedNameError
+from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
 from mynode.mvcc import keyspace
 from mynode.mvcc.retention import setting_in
 from mynode.mvcc.slots import BACKUP_SLOT
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from tests.integration.test_cluster_version import cluster_of_release
 from tests.support.examples import seeds
 
 KEY = b"k" * 32
@@ -33,6 +36,7 @@ class MemoryStore:
         self.files, self.requests, self.written_bytes = {}, 0, 0
         self.random, self.failing, self.slowest_s = Random(0), 0.0, 0.01
         self.check = lambda: None
+        self.is_atomic = True
 
     async def run(self, call):
         """A request can be slow, fail, or succeed without an answer."""
@@ -59,6 +63,9 @@ class MemoryStore:
         if self.files.get(name) != old:
             raise changed_meanwhile(self, name)
         self.put(name, new)
+
+    def swaps_atomically(self):
+        return self.is_atomic
 
     def names(self):
         return [name for name in self.files if name != "manifest"]
@@ -341,6 +348,40 @@ async def test_the_last_node_of_a_new_cluster_joins_although_the_backup_has_begu
     late = await site.cluster.start(3)
     await trio.sleep(10)
     assert (await SqlClient(late).execute("SELECT n FROM t"), late.troubles) == ([(1,)], ())
+
+
+@pytest.mark.parametrize("is_idle", [True, False])
+async def test_a_late_manifest_is_undone_on_a_store_that_ignores_conditions(nursery, autojump_clock, is_idle):
+    """The former leader's manifest names files that its successor has merged and removed."""
+    (store := MemoryStore()).is_atomic = False
+    site = await Site(nursery, store).start()
+
+    async def write(times):
+        for _ in range(times):
+            await site.execute(CHANGES[1])
+            await trio.sleep(2)
+
+    await write(3)
+    late, (first_s, first) = store.files["manifest"], (trio.current_time(), await site.state())
+    await site.cluster.crash(await site.cluster.leader())
+    await write(30)
+    await trio.sleep(5)
+    spans = len(existing_manifest(site.archive).spans)
+
+    store.files["manifest"] = late
+    assert not {file.name for file in existing_manifest(site.archive).files()} <= store.files.keys()
+    await write(0 if is_idle else 1)
+    await trio.sleep(3)
+
+    assert len(existing_manifest(site.archive).spans) == spans
+    assert (site.restored(), site.restored(first_s)) == (await site.state(), first)
+
+
+async def test_files_are_not_encrypted_during_a_trial(nursery, autojump_clock):
+    settings = BackupSettings(BackupTarget(Archive(MemoryStore(), KEY), 60, None), key=KEY)
+    for format_, key in ((PREVIOUS_FORMAT, None), (FORMAT, KEY)):
+        cluster = await cluster_of_release(nursery, format_, size=1)
+        assert settings.key_of_files(await cluster.nodes[1].slots.fresh_view()) == key
 
 
 async def test_of_two_copies_of_a_cluster_only_one_goes_on(nursery, autojump_clock):

@@ -181,9 +181,7 @@ def read_blocks(file: BinaryIO, name: str, key_of: Callable[[Title], bytes | Non
 
 def _cipher(name: str, key: bytes | None, title: bytes, key_id: bytes) -> BlockCipher:
     if key is None:
-        raise ConfigError(
-            f"{name} is encrypted", hint="Give --backup-key-file the continuous backup's key (the recovery key)."
-        )
+        raise ConfigError(f"{name} is encrypted", hint="Give the continuous backup's key with --backup-key-file.")
     if (cipher := BlockCipher(key, title)).key_id != key_id:
         raise ConfigError(f"{name} was encrypted with another key")
     return cipher

@@ -34,6 +34,7 @@ from mynode.backup.continuous.manifest import Manifest, Span
 from mynode.backup.continuous.standing import Standing, behind_since_ms, standing_of
 from mynode.base.errors import ConfigError, MyNodeError, NodeBusyError, StoreError
 from mynode.base.frozen import replace
+from mynode.base.ids import Term
 from mynode.base.limits import BACKUP_INTERVAL_S, BACKUP_LATE_S
 from mynode.base.log import Log
 from mynode.machine.commands import TransactionCommand
@@ -132,6 +133,7 @@ class Archiver:
                 writer = await self._writer(target)
                 nursery.start_soon(writer.ship)
                 nursery.start_soon(writer.keep_up)
+                nursery.start_soon(writer.guard)
         except* (MyNodeError, OSError) as errors:
             error: BaseException = errors
             while isinstance(error, BaseExceptionGroup):
@@ -152,6 +154,7 @@ class Archiver:
                     return
 
     async def _writer(self, target: BackupTarget) -> BackupWriter:
+        term = self._raft.standing.term
         manifest, stored = await target.run_blocking(target.archive.read_manifest)
         view, url = await self._slots.fresh_view(), target.archive.url
         if self._settings.target(view) != target:
@@ -171,6 +174,7 @@ class Archiver:
             raise _not_ours(url, manifest)
         # With the time, a writer also sweeps the files of a backup whose manifest somebody has removed.
         generation = max(manifest.generation + 1, self._now_ms() // 1000)
+        is_atomic = await target.run_blocking(target.archive.swaps_atomically)
         return BackupWriter(
             target,
             replace(manifest, generation=generation),
@@ -180,8 +184,14 @@ class Archiver:
             slot=slot,
             now_ms=self._now_ms,
             saved=partial(self._saved, url),
+            confirm_lead=None if is_atomic else partial(self._confirm_lead, term),
             removal_failure=self._removal_failure,
         )
+
+    async def _confirm_lead(self, term: Term) -> None:
+        await self._slots.fresh_view()
+        if not (self._raft.leads and self._raft.standing.term == term):
+            raise NodeBusyError("another node has taken it over")
 
     async def _check_may_begin(self, url: str, standing: Standing, view: ReadView) -> None:
         """An empty mount point looks like a directory that somebody has emptied. So an operator must decide."""

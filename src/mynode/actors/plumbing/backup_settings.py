@@ -73,7 +73,7 @@ class BackupSettings:
         return replace(self._opened(url, key, tuple(store.items())), retention_s=retention_s)
 
     def key_of_files(self, view: ReadView) -> bytes | None:
-        """Backups in single files are encrypted if the continuous one is, except during a trial. Raises `ConfigError`."""
+        """Backup files are encrypted if the continuous backup is, except during a trial. Raises `ConfigError`."""
         return self._secrets(view)[0] if self.url(view) and has_newest_format(view) else None
 
     def _secrets(self, view: ReadView) -> tuple[bytes | None, dict[str, str]]:

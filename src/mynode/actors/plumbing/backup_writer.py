@@ -10,6 +10,10 @@ and holds up nothing else.
 
 A turn that begins with work first replaces the manifest. Only a writer that has done so may sweep, so a store that
 refuses just this would otherwise get more files with each turn, for ever.
+
+On a store that ignores `If-Match`, the last write of a former leader can arrive after those of its successor. There, a
+writer relies on a manifest only after a majority has confirmed that its node still leads. And it keeps reading the
+manifest, to put its own back.
 """
 
 from __future__ import annotations
@@ -63,6 +67,7 @@ class BackupWriter:
         stored: what the store has now.
         writer: a random id.
         saved: called whenever the store has caught up, with whether it can restore that moment.
+        confirm_lead: raises an error unless the node has led since the call. None if the store swaps atomically.
         removal_failure: the writer sets it while it cannot remove files.
     """
 
@@ -77,6 +82,7 @@ class BackupWriter:
         slot: Slot,
         now_ms: Callable[[], int],
         saved: Callable[[bool], Awaitable[None]],
+        confirm_lead: Callable[[], Awaitable[None]] | None,
         removal_failure: Published[str],
     ) -> None:
         self._archive, self._run, self._retention_ms = target.archive, target.run_blocking, 1000 * target.retention_s
@@ -85,6 +91,7 @@ class BackupWriter:
         self._slots, self._slot = slots, slot
         self._now_ms = now_ms
         self._saved = saved
+        self._confirm_lead, self._has_stored = confirm_lead, False
         self._removal_failure = removal_failure
         self._unused: list[str] = []
         self._is_swept, self._remove_at_s = False, -inf
@@ -95,7 +102,8 @@ class BackupWriter:
         """Save the commits as they come. An idle cluster makes no request, unless a base is unfinished."""
         seen = self._manifest.live.version
         if has_work := self._is_behind() or self._manifest.live.bases[-1].next_key is not None:
-            await self._store(self._manifest.since(self._now_ms() - self._retention_ms))
+            async with self._committing:
+                await self._store(self._manifest.since(self._now_ms() - self._retention_ms))
         await self._commit()
         await self._advance()
         if has_work:
@@ -136,6 +144,27 @@ class BackupWriter:
             else:
                 with trio.move_on_at(self._remove_at_s if self._removal_failure.value else inf):
                     await self._has_shipped.wait()
+
+    async def guard(self) -> None:
+        """Undo the late writes of former leaders."""
+        while self._confirm_lead is not None:
+            await trio.sleep(BACKUP_INTERVAL_S)
+            async with self._committing:
+                if await self._was_overwritten():
+                    await self._store(self._manifest)
+
+    async def _was_overwritten(self) -> bool:
+        """Whether an earlier writer has replaced this one's manifest. If so, the next `_store` replaces that."""
+        if self._confirm_lead is None or not self._has_stored:
+            return False
+        found, stored = await self._run(self._archive.read_manifest)
+        if stored == self._stored:
+            return False
+        if found is None or found.owner != self._manifest.owner or found.generation >= self._manifest.generation:
+            raise StoreError(f"the manifest at {self._archive.url} was changed by somebody else")
+        await self._confirm_lead()
+        self._stored = stored
+        return True
 
     async def _remove_unused(self) -> None:
         if trio.current_time() < self._remove_at_s:
@@ -201,7 +230,15 @@ class BackupWriter:
 
     async def _store(self, manifest: Manifest) -> None:
         manifest = replace(manifest, retention=self._slots.newest_view().get(RETENTION_KEY))
-        self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
+        try:
+            self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
+        except StoreError:
+            if not await self._was_overwritten():
+                raise
+            self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
+        if self._confirm_lead is not None:
+            await self._confirm_lead()
+        self._has_stored = True
         unused = {file.name for file in self._manifest.files()} - {file.name for file in manifest.files()}
         self._manifest = manifest
         self._unused += sorted(unused)[: _MOST_UNUSED - len(self._unused)]

@@ -69,6 +69,10 @@ class Archive:
         """Whether a cluster has begun a backup here, with whatever key."""
         return self._store.get(_MANIFEST) is not None
 
+    def swaps_atomically(self) -> bool:
+        """If not, a delayed `replace_manifest` can overwrite a later one."""
+        return self._store.swaps_atomically()
+
     def read_manifest(self) -> tuple[Manifest, bytes] | tuple[None, None]:
         """The manifest, and its stored form for `replace_manifest`."""
         if (stored := self._store.get(_MANIFEST)) is None:

@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol
 lazy from urllib.request import url2pathname
 
 lazy import obstore
-lazy from obstore.exceptions import BaseError
+lazy from obstore.exceptions import BaseError, PreconditionError
 lazy from obstore.store import S3Store
 
 from mynode.base.backup_urls import check_backup_url
@@ -50,6 +50,10 @@ class Store(Protocol):
 
     def swap(self, name: str, old: bytes | None, new: bytes) -> None:
         """Replace a file in one step. Fails if its content is not `old`, where None stands for no file."""
+        ...
+
+    def swaps_atomically(self) -> bool:
+        """If not, a `swap` that was delayed can overwrite a later one. Finding out may write a file in `DATA`."""
         ...
 
     def names(self) -> list[str]:
@@ -130,6 +134,10 @@ class Directory:
                     raise changed_meanwhile(self, name)
                 draft.replace(self._path / name)
             durable.sync_path(self._path)
+
+    def swaps_atomically(self) -> bool:
+        """See `Store`."""
+        return True
 
     @contextmanager
     def _draft(self, content: bytes) -> Iterator[Path]:
@@ -217,6 +225,15 @@ class Bucket:
             if found != old:
                 raise changed_meanwhile(self, name)
             obstore.put(self._store, name, new, mode="create" if old is None else {"e_tag": tag}, use_multipart=False)
+
+    def swaps_atomically(self) -> bool:
+        """See `Store`. Some servers ignore `If-Match`. A sweep removes the file that they then accept."""
+        with self._explained():
+            try:
+                obstore.put(self._store, f"{DATA}/0-0-0", b"", mode={"e_tag": '"none"'}, use_multipart=False)
+            except PreconditionError, FileNotFoundError:
+                return True
+            return False
 
     def names(self) -> list[str]:
         """See `Store`."""
