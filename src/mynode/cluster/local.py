@@ -61,7 +61,7 @@ def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path
         check_addresses_free(opened.addresses)
         check_data_is_there(opened)
         plan = replace(opened, proxy=_if_free("proxy", base_port - 2, terminal))
-        # Only this machine reaches the nodes and the proxy, so the proxy's clients may count as local.
+        # Only this machine reaches the nodes and the proxy, so the proxy's clients may count as local ones.
         trust = {} if "MYNODE_CERT_FILE" in os.environ else {"insecure": True}
         memory = f"{MEMORY_PERCENT // len(members)}%"
         write_node_configs(plan, {"log_format": "console", "max_memory": memory, **trust})
@@ -100,7 +100,7 @@ async def _serve_proxy(plan: ClusterPlan, address: Address, listening: trio.Even
     """In the launcher's process, which has most of its code already."""
     configure_logging("warning", "console")
     ca = {name: value for name, value in os.environ.items() if name == "MYNODE_CA"}
-    config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)})
+    config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)}, names_strangers=True)
     async with open_bridge(), trio.open_nursery() as nursery:
         await nursery.start(run_proxy, config)
         listening.set()

@@ -1,4 +1,4 @@
-"""Keeps other websites away from the console.
+"""Keeps other websites and other users away from the console.
 
 A page of another website can send requests to 127.0.0.1, too. The browser then names that website in `Origin`, or in
 `Host` if its name suddenly leads to 127.0.0.1 (DNS rebinding). The console answers neither.
@@ -16,6 +16,7 @@ from starlette.websockets import WebSocketClose
 
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
+from mynode.base.security.socket_owner import is_own_user
 
 
 def key_cookie(request: HTTPConnection) -> str:
@@ -45,6 +46,21 @@ class SameSiteOnly:
     def _has_key(self, request: HTTPConnection) -> bool:
         given = request.query_params.get("key") or request.cookies.get(key_cookie(request), "")
         return not self._key or compare_digest(given.encode(), self._key.encode())
+
+
+class OwnUserOnly:
+    """Passes a request on only if root or this process's user has sent it. For a console without a key."""
+
+    def __init__(self, app: ASGIApp) -> None:
+        self._app = app
+
+    async def __call__(self, scope: Scope, receive: Receive, send: Send) -> None:
+        """Answer a request (ASGI)."""
+        answer, peer, own = self._app, scope.get("client"), scope.get("server")
+        if scope["type"] != "lifespan" and not (peer and own and is_own_user(peer, own)):
+            refusal = "This console answers only the user who has started it. Others can run `mynode console`.\n"
+            answer = PlainTextResponse(refusal, 403) if scope["type"] == "http" else WebSocketClose()
+        await answer(scope, receive, send)
 
 
 def is_own(headers: Headers) -> bool:

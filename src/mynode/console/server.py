@@ -50,7 +50,7 @@ from mynode.cluster.faults import Fault, Faults
 from mynode.console.bank import Bank
 from mynode.console.chapters import POLICY, show_chapter
 from mynode.console.events import emitter, tell_changes, tell_nodes
-from mynode.console.guard import SameSiteOnly, key_cookie
+from mynode.console.guard import OwnUserOnly, SameSiteOnly, key_cookie
 from mynode.console.lessons import LESSONS
 from mynode.console.overview import advice, overview
 from mynode.console.proxy import tell_proxy
@@ -268,9 +268,10 @@ async def serve_console(
     config.websocket_ping_interval = 10
     async with open_bridge(), connect(target) as client, trio.open_nursery() as nursery:
         console = Console(target, database, client, nursery, owned)
-        await hypercorn.trio.serve(
-            console.app(key), config, shutdown_trigger=trio.sleep_forever, task_status=task_status
-        )
+        app = console.app(key)
+        if not key:
+            app.add_middleware(OwnUserOnly)
+        await hypercorn.trio.serve(app, config, shutdown_trigger=trio.sleep_forever, task_status=task_status)
 
 
 async def serve_local_console(plan: ClusterPlan, address: Address, faults: Faults) -> None:

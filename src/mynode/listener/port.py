@@ -101,7 +101,14 @@ async def serve(
     listeners = await listen(address)
     most = connections_per_protocol()
     keyring = certificates if isinstance(certificates, Keyring) else None
-    logins = Logins(sessions, authentication, trusts_network=trusts_network, token=token, has_keyring=bool(keyring))
+    logins = Logins(
+        sessions,
+        authentication,
+        trusts_network=trusts_network,
+        is_on_loopback=address.is_loopback,
+        token=token,
+        has_keyring=bool(keyring),
+    )
     grpc = GrpcServer(
         sessions=sessions,
         cluster=cluster,

@@ -68,6 +68,8 @@ _REPORTED: Final = {
 }
 RELAYED: Final = "mynode.relayed"
 """A proxy adds this to the start-up of a connection that it passes on. The client then does not count as local."""
+STRANGER: Final = "stranger"
+"""The value of `RELAYED` for `Caller.is_stranger`."""
 _NOT_SETTINGS: Final = frozenset(("user", "database", "replication", "options", RELAYED))
 _ELSEWHERE: Final = "Connect to another node."
 _TERMINATED: Final = ErrorInfo(
@@ -321,7 +323,7 @@ class PostgresServer(ProtocolServer):
     async def _admit(self, stream: ClientStream, reader: RequestReader, start: StartUp) -> Serve:
         caller, end_point = stream.caller, stream.end_point
         if RELAYED in start.parameters:
-            caller, end_point = replace(caller, is_here=False), None
+            caller, end_point = replace(caller, is_here=False, is_stranger=start.parameters[RELAYED] == STRANGER), None
         await log_in(stream, reader, login := Login(self._logins, caller, user_of(start)), end_point)
         if (consumer := (self._sessions, login.role) if replicates(start.parameters) else None) is not None:
             await check_login(*consumer)

@@ -13,7 +13,7 @@ from mynode.base.invariant import unreachable
 from mynode.client.backoff import Backoff
 from mynode.client.link import Attention, Link
 from mynode.client.nodes import Node, NodeSet
-from mynode.session.relay import LoggedIn, LogIn, RelayReply
+from mynode.session.relay import LoggedIn, LogIn, RelayReply, StrangerLogsIn
 
 
 class RelayedLogin:
@@ -27,7 +27,10 @@ class RelayedLogin:
 
     attention = Attention.READY
 
-    def __init__(self, nodes: NodeSet, user: str, *, random: Random, rank: Callable[[Node], float]) -> None:
+    def __init__(
+        self, nodes: NodeSet, user: str, *, random: Random, rank: Callable[[Node], float], is_stranger: bool = False
+    ) -> None:
+        self._first_step = StrangerLogsIn if is_stranger else LogIn
         self._nodes, self._user, self._random, self._rank = nodes, user, random, rank
         self._id = b""
         self._link: Link | None = None
@@ -46,7 +49,7 @@ class RelayedLogin:
                 tried.add(node.index)
                 try:
                     await self._begin_at(node)
-                    return not (await self._ask(self._user)).ticket
+                    return not (await self._ask(self._user, self._first_step)).ticket
                 except MyNodeError as error:
                     if not error.retryable:
                         raise
@@ -81,8 +84,8 @@ class RelayedLogin:
         self._link, self._id = link, self._random.randbytes(16)
         link.follow(self._id, self)
 
-    async def _ask(self, text: str) -> LoggedIn:
-        (self._link or unreachable("the login has begun")).post(LogIn(self._id, text))
+    async def _ask(self, text: str, step: type[LogIn] = LogIn) -> LoggedIn:
+        (self._link or unreachable("the login has begun")).post(step(self._id, text))
         while not self._answers:
             await self._task.park()
         if isinstance(answer := self._answers.popleft(), MyNodeError):

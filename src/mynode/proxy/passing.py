@@ -14,7 +14,7 @@ from mynode.base.errors import NoQuorumError
 from mynode.base.security.certificates import POSTGRESQL, Certificates
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.requests import CANCEL, PROTOCOL_3_0, CancelKey, StartUp
-from mynode.postgres.server import RELAYED
+from mynode.postgres.server import RELAYED, STRANGER
 
 _CONNECT_TIMEOUT_S: Final = 2.0
 _HEADER: Final = Struct("!ci")
@@ -36,10 +36,13 @@ class PassedConnections:
         self._certificates = certificates
         self._nodes: dict[CancelKey, tuple[str, str]] = {}
 
-    async def serve(self, client: ClientStream, start: StartUp, address: str, cluster: str) -> None:
+    async def serve(
+        self, client: ClientStream, start: StartUp, address: str, cluster: str, *, is_stranger: bool
+    ) -> None:
         """Returns when either side has closed. Raises `NoQuorumError` if the node cannot be reached."""
         parameters = {name: value for name, value in start.parameters.items() if not name.startswith("_pq_.")}
-        texts = "".join(f"{name}\0{value}\0" for name, value in (parameters | {RELAYED: "on"}).items())
+        parameters[RELAYED] = STRANGER if is_stranger else "on"
+        texts = "".join(f"{name}\0{value}\0" for name, value in parameters.items())
         node, finder = await self._connect(address, cluster), _KeyFinder()
 
         async def carry_requests() -> None:

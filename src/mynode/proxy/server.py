@@ -57,6 +57,7 @@ class Proxy(ProtocolServer):
     Attributes:
         upstreams: by the name of a database; the empty name stands for all others.
         counters: those of all sessions.
+        names_strangers: see `ProxyConfig`.
     """
 
     def __init__(
@@ -83,6 +84,7 @@ class Proxy(ProtocolServer):
         )
         self.upstreams, self.counters = upstreams, counters
         self._route, self._passed = route, passed
+        self.names_strangers = False
         self._opening_timeout_s += max(each.nodes.options.patience for each in upstreams.values())
 
     @override
@@ -94,13 +96,16 @@ class Proxy(ProtocolServer):
                 f'database "{database}" does not exist', hint="The proxy has no cluster for it."
             )
         rank = upstream.ranks[self._route_of(start)]
+        is_stranger = self.names_strangers and not stream.caller.is_own_user()
         if replicates(start.parameters):
             if self._passed is None:
                 raise FeatureNotSupportedError("this proxy does not pass replication connections on")
             if (node := upstream.nodes.best((), rank)) is None or not upstream.is_ready:
                 raise NoQuorumError("no node with a majority is reached")
-            return partial(self._passed.serve, stream, start, node.transport.address, name)
-        with closing(RelayedLogin(upstream.nodes, user, random=self._random, rank=rank)) as login:
+            return partial(self._passed.serve, stream, start, node.transport.address, name, is_stranger=is_stranger)
+        with closing(
+            RelayedLogin(upstream.nodes, user, random=self._random, rank=rank, is_stranger=is_stranger)
+        ) as login:
             await log_in(stream, reader, login, None)
         connection = ProxyConnection(
             upstream.nodes, login.result, random=self._random, rank=rank, others=upstream.connections, kept=self.kept

@@ -68,6 +68,7 @@ from mynode.session.relay import (
     Prepared,
     RelayReply,
     RelayRequest,
+    StrangerLogsIn,
     Told,
 )
 from mynode.session.signals import Signal
@@ -175,7 +176,7 @@ class _Context(Frozen, tag=1):
 
 _encode: Final = msgspec.msgpack.Encoder().encode
 _REQUESTS: Final = msgspec.msgpack.Decoder(
-    list[_Statement | _Cancel | _Close | _Names | Ping | LogIn | Leave | Credit | Holding]
+    list[_Statement | _Cancel | _Close | _Names | Ping | LogIn | StrangerLogsIn | Leave | Credit | Holding]
 )
 _REPLIES: Final = msgspec.msgpack.Decoder(list[_Reply | _Context | Pong | LoggedIn | Gone | Told])
 _KNOWN: Final = msgspec.msgpack.Decoder(list[tuple[str, str, Natural]])
@@ -520,7 +521,7 @@ def _other_item(reply: RelayReply) -> object:
 
 
 def _other_request(
-    sent: _Statement | _Cancel | _Close | _Names | Ping | LogIn | Leave | Credit | Holding,
+    sent: _Statement | _Cancel | _Close | _Names | Ping | LogIn | StrangerLogsIn | Leave | Credit | Holding,
 ) -> RelayRequest:
     match sent:
         case _Cancel(session_id, sequence):

@@ -41,6 +41,10 @@ class LogIn(Frozen, tag=11):
     text: Annotated[str, Meta(max_length=4_096)]
 
 
+class StrangerLogsIn(LogIn, tag=20):
+    """The first step for another user of the machine. Only the proxy of `mynode cluster` sends it, to its own nodes."""
+
+
 class Leave(Frozen, tag=12):
     """The session goes on at another node. This one ends it, and sends nothing more about it."""
 
@@ -88,7 +92,7 @@ class NamesUpdate(Frozen):
     copy: CopyProgress | None
 
 
-RelayRequest: TypeAlias = SessionRequest | Ping | LogIn | Leave | Credit | Holding | NamesUpdate
+RelayRequest: TypeAlias = SessionRequest | Ping | LogIn | StrangerLogsIn | Leave | Credit | Holding | NamesUpdate
 
 # --- to the client ----------------------------------------------------------------------------------------------------
 

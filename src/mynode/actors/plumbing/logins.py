@@ -3,12 +3,12 @@
 | the client                                                | logs in by                                               |
 |-----------------------------------------------------------|----------------------------------------------------------|
 | has a certificate whose common name is the user           | the certificate                                          |
-| is on the node's machine, and `mynode` has no password    | nothing; a user that does not exist means `mynode`       |
+| is the node's user or root, and `mynode` has no password  | nothing; a user that does not exist means `mynode`       |
 | any other                                                 | the password                                             |
 
 The second rule is for the first minutes of a cluster. It ends as soon as the superuser has a password. The setting
 `authentication` can also end it earlier, or bring it back if that password is lost. With `insecure = true`, the rule
-includes clients on other machines.
+includes the clients of proxies and, if other machines can reach the node, everybody.
 
 In a cluster that `mynode init` has made, every machine has the CA's key, so no certificate admits a client. Instead the
 commands on these machines log in as `MACHINE_USER`, which means the superuser. Its password comes from the token.
@@ -42,6 +42,7 @@ from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.certificates import user_of
 from mynode.base.security.cluster_token import MACHINE_USER, ClusterToken
+from mynode.base.security.socket_owner import End, is_own_user
 from mynode.base.sql_errors import InsufficientPrivilegeError
 from mynode.relation.roles import ALSO_SUPERUSER, OPERATOR, SUPERUSER, Role, Roles, id_of, reached
 lazy from mynode.base.security.scram import SALT_BYTES, ServerExchange, Verifier
@@ -70,21 +71,30 @@ class Caller(Frozen):
     Attributes:
         is_here: whether it is on the node's machine.
         certified: the user whom its certificate names.
+        ends: its address and the node's; None without a socket.
+        is_stranger: whether a proxy has said that it is another user of the machine than the proxy's own.
     """
 
     host: str
     is_here: bool
     certified: str | None = None
+    ends: tuple[End, End] | None = None
+    is_stranger: bool = False
 
     @classmethod
     def of(cls, peer: object, own: object, certificate: Mapping[str, Any] | None) -> Caller:
         """The caller on a socket with these addresses, who presented this certificate."""
-        there, here = _host(peer), _host(own)
-        return cls(there, bool(there) and (there == here or _is_loopback(there)), user_of(certificate))
+        there, here = _end(peer), _end(own)
+        is_here = bool(there[0]) and (there[0] == here[0] or _is_loopback(there[0]))
+        return cls(there[0], is_here, user_of(certificate), (there, here))
+
+    def is_own_user(self) -> bool:
+        """Whether it runs on this machine as root or as this process's user. This asks the kernel."""
+        return not self.is_stranger and (self.ends is None or (bool(self.host) and is_own_user(*self.ends)))
 
 
-def _host(name: object) -> str:
-    return str(name[0]) if isinstance(name, tuple) and name else ""
+def _end(name: object) -> End:
+    return (str(name[0]), int(name[1])) if isinstance(name, tuple) and name else ("", 0)
 
 
 def _is_loopback(host: str) -> bool:
@@ -101,6 +111,7 @@ class Logins:
 
     Args:
         trusts_network: whether remote clients are treated like local ones (`insecure = true`).
+        is_on_loopback: whether only this machine reaches the node. Then `trusts_network` admits no other users.
         has_keyring: whether `mynode init` has made the cluster.
     """
 
@@ -110,13 +121,14 @@ class Logins:
         authentication: Authentication = "auto",
         *,
         trusts_network: bool = False,
+        is_on_loopback: bool = False,
         token: ClusterToken | None = None,
         has_keyring: bool = False,
     ) -> None:
         self._has_keyring, self.token = has_keyring, token
         self._sessions = sessions
         self._authentication = authentication
-        self._trusts_network = trusts_network
+        self._trusts_network, self._trusts_all = trusts_network, trusts_network and not is_on_loopback
         self._secret = _OWN_SECRET if token is None else token.secret_for(b"salts of unknown users")
         self._throttle = LogThrottle()
         self._checking = trio.CapacityLimiter(1)
@@ -231,7 +243,8 @@ class Logins:
         if self._authentication == "trust":
             return caller.is_here
         is_new = self._authentication == "auto" and roles[SUPERUSER].password is None
-        return is_new and (caller.is_here or self._trusts_network)
+        is_local = caller.is_here or self._trusts_network
+        return is_new and (self._trusts_all or (is_local and caller.is_own_user()))
 
     def _nobodys(self, name: str) -> Verifier:
         """A verifier that accepts no password. Its salt is always the same, like that of a real user."""
@@ -288,4 +301,4 @@ def _how_to_begin(roles: Roles) -> str | None:
     """A hint for the first login; None once the superuser has a password."""
     if roles[SUPERUSER].password is not None:
         return None
-    return "Connect from a node's machine, where no password is needed yet: ALTER USER mynode PASSWORD '…'."
+    return "On a node's machine, root and the node's user need no password yet: ALTER USER mynode PASSWORD '…'."

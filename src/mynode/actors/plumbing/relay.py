@@ -63,6 +63,7 @@ from mynode.session.relay import (
     Pong,
     RelayReply,
     RelayRequest,
+    StrangerLogsIn,
     Told,
 )
 from mynode.session.roaming import OPENING
@@ -480,7 +481,8 @@ class Relay:
                 self._new_logins.send_nowait(step)
 
     async def _log_in(self, first: LogIn) -> None:
-        session_id, login, text = first.session_id, Login(self._logins, self.caller, first.text), ""
+        caller = replace(self.caller, is_stranger=isinstance(first, StrangerLogsIn))
+        session_id, login, text = first.session_id, Login(self._logins, caller, first.text), ""
         self._steps[session_id], steps = trio.open_memory_channel[str](1)
         try:
             with trio.move_on_after(LOGIN_TIMEOUT_S):

@@ -70,6 +70,7 @@ async def _serve(
         worker.sql.entrance,
         config.authentication,
         trusts_network=config.insecure,
+        is_on_loopback=config.listen.is_loopback,
         token=token,
         has_keyring=config.keyring_dir is not None,
     )
