@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import inspect
+import re
 from collections.abc import Iterator
 from pathlib import Path
 from typing import Any, Literal, get_args, get_origin, get_type_hints
@@ -15,6 +16,7 @@ from mynode.cli.subcommands import app
 REFERENCE = Path(__file__).parents[3] / "docs" / "commands.md"
 HEADING = "## Commands\n"
 SHARED = ("`HOST:PORT`", "`--cluster-token-file`")
+HOME = re.compile(r"`--data-dir` \| (Instead of addresses|The directory of this machine)")
 """The introduction explains these rows."""
 LOGIN = ("ca", "cert", "key", "user", "password")
 
@@ -53,7 +55,7 @@ def section(name: str, command: Any) -> str:
     own = [each for each in command.params if not (logs_in and each.name in LOGIN)]
     rows = [row(each, hints.get(each.name)) for each in own]
     notes = ["[Logs in](#logging-in)."] * logs_in + ["Takes the token."] * any(SHARED[1] in each for each in rows)
-    rows = [each for each in rows if each.split(" | ")[0].removeprefix("| ") not in SHARED]
+    rows = [each for each in rows if each.split(" | ")[0].removeprefix("| ") not in SHARED and not HOME.search(each)]
     lines = [f"### {name}", "", *[f"    {' '.join(usage)}", ""] * bool(arguments), " ".join([command.help, *notes])]
     return "\n".join([*lines, *["", "| | meaning | default |", "|---|---|---|"] * bool(rows), *rows, ""])
 
