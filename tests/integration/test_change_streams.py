@@ -136,3 +136,15 @@ async def test_a_stream_begins_with_the_position_of_its_slot(nursery, autojump_c
         position, data = await (await started(world.cluster)).next_message()
         assert data is None
         assert await sql("SELECT confirmed_flush_lsn FROM pg_replication_slots") == [pgoutput.lsn_text(position)]
+
+
+@pytest.mark.parametrize("name", ["Änderungen", "P" * 70, '"' + "Ä" * 40 + '"', '"a,""B"'])
+async def test_publications_are_named_as_in_sql(nursery, autojump_clock, name):
+    slot = "SELECT pg_create_logical_replication_slot('s', 'pgoutput')"
+    async with proxied(nursery, SET_UP[0], f"CREATE PUBLICATION {name} FOR TABLE t", slot) as world:
+        sql, consumer, names = await world.connect(), consumer_of(world.cluster), f"publication_names', ' {name} , q"
+        await sql("INSERT INTO t VALUES (1)")
+        changes = f"pg_logical_slot_peek_binary_changes('s', NULL, NULL, 'proto_version', '1', '{names}')"
+        assert await sql(f"SELECT chr(get_byte(data, 0)) FROM {changes}") == ["B", "R", "I", "C"]
+        await consumer.query(START.format("").replace("'p'", f"'{name}'"))
+        assert (await inserted(consumer))[0] == [1]

@@ -6,7 +6,8 @@ import re
 from collections.abc import Iterator, Mapping
 from typing import Any, Final, NamedTuple
 
-from mynode.importer.dump import NAME, QUOTED, Dump, unquoted
+from mynode.base.identifiers import read_identifier
+from mynode.importer.dump import NAME, QUOTED, Dump
 from mynode.importer.options import ImportOptions
 from mynode.importer.servers import Connection, column, first_settings, is_mynode, say, value
 from mynode.relation.roles import ALSO_SUPERUSER, SUPERUSER
@@ -89,14 +90,14 @@ class Roles:
         self._roles, oids = self._there.roles, self._there.oids
         statements = list(filter(_WITH_ROLES.match, (*dump.of_database, *dump.objects)))
         lists = (found for statement in statements for found in _ROLES.findall(statement))
-        named = {source.info.user, *(unquoted(name) for each in lists for name in re.findall(NAME, each))}
+        named = {source.info.user, *(read_identifier(name) for each in lists for name in re.findall(NAME, each))}
         own = {oid for name, oid in oids.items() if not name.startswith("pg_")}
         needed = own.intersection((*map(oids.get, named), *column(source, _OF_LARGE_OBJECTS)))
         self._links = self._there.links if with_rights else []
         pairs = [{link.above, link.member} for link in self._links]
         while more := own.intersection(oid for pair in pairs if needed & pair for oid in pair) - needed:
             needed |= more
-        owners = (oids.get(unquoted(found[1])) for found in map(_OWNER.fullmatch, statements) if found)
+        owners = (oids.get(read_identifier(found[1])) for found in map(_OWNER.fullmatch, statements) if found)
         self._owners = own.intersection((*owners, *column(source, "SELECT lomowner FROM pg_largeobject_metadata")))
         self._needed = sorted(needed)
         self._new = [oid for oid in self._needed if self._counterpart(oid) is None]
@@ -216,5 +217,5 @@ def _rows(source: Connection, table: str) -> list[_Row]:
 def _set(name: str, text: str) -> str:
     values = [text]
     if name == "search_path":
-        values = list(map(unquoted, re.findall(rf"{QUOTED}|[^,\s]+", text))) or [""]
+        values = list(map(read_identifier, re.findall(rf"{QUOTED}|[^,\s]+", text))) or [""]
     return f"SET {always_quoted(name)} TO {', '.join(map(string_literal, values))}"

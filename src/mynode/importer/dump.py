@@ -111,11 +111,6 @@ class PgDump:
         )
 
 
-def unquoted(name: str) -> str:
-    """What a name in SQL stands for."""
-    return name[1:-1].replace('""', '"') if name.startswith('"') else name.lower()
-
-
 def _statements_of(pieces: Iterator[object]) -> Iterator[str]:
     """Without the commands for psql."""
     texts = (piece for piece in pieces if isinstance(piece, str) and not piece.lstrip().startswith("\\"))

@@ -11,7 +11,8 @@ from typing import Final
 
 import psycopg
 
-from mynode.importer.dump import NAME, unquoted
+from mynode.base.identifiers import read_identifier
+from mynode.importer.dump import NAME
 from mynode.importer.servers import Connection, is_passing, message_of, say
 
 _CREATED: Final = re.compile(rf"CREATE [A-Z ]+ (?:{NAME}\.)?({NAME})")
@@ -72,7 +73,7 @@ class Trial:
         settings = "SET LOCAL check_function_bodies = on", "SET LOCAL search_path = DEFAULT"
         for statement in filter(_WITH_BODY.match, statements):
             created = _CREATED.match(statement)
-            if created is not None and unquoted(created[1]) in self._lacking:
+            if created is not None and read_identifier(created[1]) in self._lacking:
                 continue
             error = self._error_of(*settings, _WITH_BODY.sub("CREATE OR REPLACE ", statement, 1), keeps=False)
             if error is not None and error.sqlstate in NOT_UNDERSTOOD:
@@ -99,7 +100,7 @@ class Trial:
         else:
             self.refusals.append(describe(statement, error))
         if created := _CREATED.match(statement):
-            self._lacking.add(unquoted(created[1]))
+            self._lacking.add(read_identifier(created[1]))
 
 
 def first_line(statement: str) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable, Mapping
 from typing import ClassVar, Final
 
 from mynode.base.frozen import Frozen
+from mynode.base.identifiers import read_identifier
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlSyntaxError
 from mynode.mvcc.slots import Position
 from mynode.relation.pgoutput import read_lsn
@@ -106,7 +107,7 @@ class _Tokens:
         if not token or (len(token) == 1 and not token.isalnum()):
             raise self.error()
         self.next = next(self._rest, "")
-        return token[1:-1].replace(2 * token[0], token[0]) if token[0] in "'\"" else token.lower()
+        return token[1:-1].replace("''", "'") if token[0] == "'" else read_identifier(token)
 
     def accept(self, word: str) -> bool:
         if is_there := self.next.upper() == word:

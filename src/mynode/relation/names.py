@@ -19,12 +19,12 @@ drops it when the session has ended (`actors.auxiliary.sweeper`).
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Container
 from contextvars import ContextVar
 from typing import Final, NewType, TypeAlias
 
 from mynode.base.caches import cached
+from mynode.base.identifiers import split_identifiers
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.relation.roles import SUPERUSER, identity
 
@@ -39,7 +39,6 @@ INTERNAL: Final = "pg_catalog"
 TEMPORARY: Final = "pg_temp"
 """The name by which every session knows the schema of its own temporary tables."""
 _SEPARATOR: Final = "\0"
-_PART: Final = re.compile(r'\s*(?:"((?:[^"]|"")*)"|([^",\s][^",]*?))\s*(?:,|$)')
 
 
 def relation_key(schema: str, name: str) -> RelationKey:
@@ -107,17 +106,8 @@ def read_path(text: str, user: str = SUPERUSER) -> SearchPath:
     `user` is the current role, whose name replaces `"$user"`. Only `with_temporary` adds a temporary schema, so the one
     on a path is always the session's own.
     """
-    found: list[str] = []
-    start = 0
-    while start < len(text):
-        part = _PART.match(text, start)
-        if part is None:
-            if text.isspace():
-                break
-            raise InvalidParameterValueError(f'invalid value for parameter "search_path": "{text}"')
-        quoted, plain = part.groups()
-        found.append(plain.lower() if quoted is None else quoted.replace('""', '"'))
-        start = part.end()
+    if (found := split_identifiers(text, ",")) is None:
+        raise InvalidParameterValueError(f'invalid value for parameter "search_path": "{text}"')
     return for_role(tuple(name for name in found if name and not is_temporary(name)), user)
 
 

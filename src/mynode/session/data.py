@@ -30,6 +30,7 @@ import msgpack
 
 from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError, NodeBusyError, ProtocolViolationError, QueryMemoryError
+from mynode.base.identifiers import cut
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_NODE_PREPARED_BYTES, MAX_SESSION_SETTINGS, MIB
@@ -690,6 +691,7 @@ class SessionData:
             raise CannotChangeSettingError(f'parameter "{DATABASE}" can only be changed by SET')
         if name in (ROLE, AUTHORIZATION):
             check_own_rights(name)
+            text = text and cut(text)
         settings = self.state.settings
         if name == DEFERRABLE:
             value = read_value(name, text, position) or settings.get(f"default_{name}")

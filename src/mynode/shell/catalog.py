@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from dataclasses import dataclass, field
 
+from mynode.base.identifiers import read_identifier
 from mynode.base.own_settings import EQUALS
 from mynode.client.result import Result
 from mynode.client.session import Session
@@ -14,7 +15,7 @@ MAX_TABLES_COMPLETED = 200
 """Completion knows the columns of this many tables at most, since each table takes a statement."""
 
 
-_LAST_NAME = re.compile(r'(?:"(?P<quoted>(?:[^"]|"")+)"|(?P<plain>[^\s".;]+))$')
+_LAST_NAME = re.compile(r'(?:"(?:[^"]|"")+"|[^\s".;]+)$')
 _REST = (
     f"""SELECT column_name, CASE
         WHEN is_identity {EQUALS} 'YES' THEN pg_catalog.format('GENERATED %s AS IDENTITY', identity_generation)
@@ -90,7 +91,7 @@ def _bare_name(table: str) -> str:
     found = _LAST_NAME.search(table)
     if found is None:
         return table
-    return found["plain"].lower() if found["plain"] else found["quoted"].replace('""', '"')
+    return read_identifier(found[0])
 
 
 async def load_names(session: Session) -> Names:

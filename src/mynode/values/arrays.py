@@ -59,7 +59,7 @@ _AT_ONCE: Final = 100_000
 _BOUNDS: Final = re.compile(r"\s*((?:\[[+-]?\d{1,30}(?::[+-]?\d{1,30})?\]\s*){1,7})=\s*", re.ASCII)
 _BOUND: Final = re.compile(r"\[(?:([+-]?\d+):)?([+-]?\d+)")
 _FEW_ELEMENTS: Final = 256
-_NOT_PLAIN: Final = re.compile(r'[\s{},"\\]')
+_NOT_PLAIN: Final = re.compile(r'[\s{},"\\]', re.ASCII)
 
 
 if TYPE_CHECKING:  # msgpack has no types.

@@ -46,6 +46,7 @@ from typing import Final, TypeAlias
 
 from mynode.base.caches import cached
 from mynode.base.frozen import Frozen
+from mynode.base.identifiers import cut
 from mynode.base.interned import interned
 from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
@@ -82,7 +83,6 @@ from mynode.values.text import (
     shortened,
     text_parser,
     to_char_byte,
-    to_name,
 )
 from mynode.values.time_zones import offset_at, to_local, to_moment
 from mynode.values.types import (
@@ -254,7 +254,7 @@ def _first_moment(value: date) -> datetime:
 
 _TO_TEXTS: Final[dict[SqlType, Converter]] = {
     BPCHAR: lambda value: with_spaces(format_text(value)),
-    NAME: lambda value: to_name(format_text(value)),
+    NAME: lambda value: cut(format_text(value)),
     CHAR_BYTE: lambda value: to_char_byte(format_text(value)),
 }
 """The converters to text types that restrict their values."""

@@ -14,7 +14,7 @@ from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import InvalidTextRepresentationError
 from mynode.values.portions import contains, in_quotes, joined
 
-_NOT_PLAIN: Final = re.compile(r'[\s,()"\\]')
+_NOT_PLAIN: Final = re.compile(r'[\s,()"\\]', re.ASCII)
 
 
 class Record:

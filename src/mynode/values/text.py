@@ -16,8 +16,9 @@ from typing import Annotated, Any, Final
 
 import msgspec
 
+from mynode.base.identifiers import cut
 from mynode.base.invariant import unreachable
-from mynode.base.limits import KIB, LONG_BYTES, MAX_IDENTIFIER_BYTES
+from mynode.base.limits import KIB, LONG_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import (
     CharacterNotInRepertoireError,
@@ -499,13 +500,6 @@ def _parse_real(text: str) -> float | None:
         raise NumericOutOfRangeError(f'"{shortened(text)}" is out of range for type {REAL}') from None
 
 
-def to_name(text: str) -> str:
-    """The text truncated to the maximum length of a NAME."""
-    if len(text) < MAX_IDENTIFIER_BYTES // 4:
-        return text
-    return text[:MAX_IDENTIFIER_BYTES].encode()[:MAX_IDENTIFIER_BYTES].decode(errors="ignore")
-
-
 def to_char_byte(text: str) -> str:
     """A text as a `"char"`: its first character, or the one that a backslash and three octal digits stand for."""
     if len(text) != 4 or text[0] != "\\" or text[1:].strip("01234567"):
@@ -558,7 +552,7 @@ _PARSERS: Final[dict[SqlType, Callable[..., Value]]] = {
     JSONB: Jsonb.parse,
     JSONPATH: _parse_path,
     BPCHAR: with_spaces,
-    NAME: to_name,
+    NAME: cut,
     CHAR_BYTE: to_char_byte,
 }
 """Each parser returns None for invalid text. Parsers of times also take the current time. TEXT needs no parser."""

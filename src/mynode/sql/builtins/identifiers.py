@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 from typing import Final
 
+from mynode.base.identifiers import fold
 from mynode.base.pausing import pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.sql.builtins.function import Function
@@ -12,9 +13,8 @@ from mynode.values.text import shortened
 from mynode.values.types import BOOLEAN, TEXT, TEXT_ARRAY
 
 _PART: Final = re.compile(
-    r'\s*+(?:"((?>(?:[^"]|""){1,10000}))"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]{0,10000}+))\s*+'
+    r'\s*+(?:"((?>(?:[^"]|""){1,10000}))"|([A-Za-z_\x80-\U0010ffff][\w$\x80-\U0010ffff]{0,10000}+))\s*+', re.ASCII
 )
-_LOWER: Final = {code: code + 32 for code in range(ord("A"), ord("Z") + 1)}
 
 
 def parse_identifier(text: str, is_strict: bool = True) -> tuple[str, ...]:
@@ -23,7 +23,7 @@ def parse_identifier(text: str, is_strict: bool = True) -> tuple[str, ...]:
     offset = 0
     while part := _PART.match(text, offset):
         pause_if_due()
-        parts.append(part[2].translate(_LOWER) if part[2] else part[1].replace('""', '"'))
+        parts.append(fold(part[2]) if part[2] else part[1].replace('""', '"'))
         offset = part.end() + 1
         if text[part.end() : offset] != ".":
             if offset > len(text) or not is_strict:

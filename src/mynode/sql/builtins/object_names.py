@@ -9,6 +9,7 @@ import re
 from functools import cache, partial
 from typing import Final, Protocol
 
+from mynode.base.identifiers import split_identifiers
 from mynode.base.sql_errors import (
     AmbiguousFunctionError,
     FeatureNotSupportedError,
@@ -17,6 +18,7 @@ from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
     NumericOutOfRangeError,
     SqlError,
+    SqlSyntaxError,
     UndefinedFunctionError,
     UndefinedObjectError,
     UndefinedTableError,
@@ -32,6 +34,7 @@ from mynode.values.types import (
     REGOPERATOR,
     REGPROC,
     REGPROCEDURE,
+    REGROLE,
     REGTYPE,
     TEXT,
     TYPE_KEYWORDS,
@@ -57,9 +60,6 @@ _MISSING: Final[dict[SqlType, tuple[type[SqlError], str]]] = {
     REGPROC: (UndefinedFunctionError, 'function "{}" does not exist'),
     REGPROCEDURE: (UndefinedFunctionError, 'function "{}" does not exist'),
 }
-_PART: Final = r'"(?:[^"]|"")+"|[^".\s]+'
-_NAME: Final = re.compile(rf"\s*(?:({_PART})\s*\.\s*)?({_PART})\s*")
-_WITH_DATABASE: Final = re.compile(rf"\s*({_PART})\s*\.(\s*(?:{_PART})\s*\.\s*(?:{_PART})\s*)")
 _SIGNATURE: Final = re.compile(r'((?>(?:"[^"]*+"|[^"(])+))\((.*)\)\s*', re.DOTALL)
 _ARGUMENT: Final = re.compile(r'(?>(?:"[^"]*+"|\([^)]*+\)|[^,"(])+)')
 _ARRAY_BOUNDS: Final = re.compile(r"(?>(?:\s*+\[[0-9]*+\])+)$")
@@ -70,17 +70,19 @@ _NONE: Final = "-"
 """The text for 0, which means no object."""
 
 
-def _unquoted(part: str) -> str:
-    return part[1:-1].replace('""', '"') if part.startswith('"') else part.lower()
-
-
 def read_name(text: str) -> tuple[str | None, str] | None:
     """The schema, if it is given, and the name in a text such as `public."City"`. None if the text is not a name."""
-    parts = _NAME.fullmatch(text) if len(text) <= _LONGEST_NAME else None
-    if parts is None:
-        return None
-    schema, name = parts.groups()
-    return schema and _unquoted(schema), _unquoted(name)
+    match _parts_of(text):
+        case [name]:
+            return None, name
+        case [schema, name]:
+            return schema, name
+    return None
+
+
+def _parts_of(text: str) -> list[str]:
+    """Empty if the text is not a name."""
+    return (len(text) <= _LONGEST_NAME and split_identifiers(text, ".")) or []
 
 
 def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
@@ -104,17 +106,22 @@ def find_object(context: _Context, kind: SqlType, text: str) -> ObjectId | None:
         oid = find(*_own_name(context, signature[1]), types)
     elif kind is REGOPERATOR:
         raise InvalidTextRepresentationError("expected a left parenthesis")
+    elif kind in (REGNAMESPACE, REGROLE) and len(_parts_of(text)) > 1:
+        raise InvalidNameError("invalid name syntax")
     else:
         oid = context.facts().find(kind, *_own_name(context, text))
     return None if oid is None else named_object(context, kind, int(oid))
 
 
 def _own_name(context: _Context, text: str) -> tuple[str | None, str]:
-    """Like `read_name`, but the current database may come first. Raises `InvalidNameError`."""
-    if (longer := _WITH_DATABASE.fullmatch(text)) is not None:
-        if _unquoted(longer[1]) != context.facts().database_name():
-            raise FeatureNotSupportedError(f'cross-database references are not implemented: "{text}"')
-        text = longer[2]
+    """Like `read_name`, but the current database may come first. Raises `SqlError`."""
+    match _parts_of(text):
+        case [database, schema, name]:
+            if database != context.facts().database_name():
+                raise FeatureNotSupportedError(f'cross-database references are not implemented: "{text}"')
+            return schema, name
+        case [_, _, _, _, *_]:
+            raise SqlSyntaxError(f"improper qualified name (too many dotted names): {text}")
     parts = read_name(text)
     if parts is None:
         raise InvalidNameError("invalid name syntax")
@@ -129,7 +136,7 @@ def _find_type(context: _Context, text: str) -> ObjectId | None:
     can_be_hidden = spelled.isidentifier() and spelled.lower() not in TYPE_KEYWORDS
     if found is not None and extension_of(found) is None and not can_be_hidden:
         return ObjectId(found.oid, _name_of_built_in(context, found.base))
-    if read_name(name) is None and _WITH_DATABASE.fullmatch(name) is None:
+    if not _parts_of(name):
         return None
     schema, own = _own_name(context, name)
     oid = context.facts().find(REGTYPE, schema, own)
@@ -175,7 +182,7 @@ def _finder(kind: SqlType) -> Implementation:
     def find(context: _Context, text: str) -> ObjectId | None:
         try:
             return find_object(context, kind, text)
-        except NumericOutOfRangeError, AmbiguousFunctionError:  # No object has such a number, or several the name.
+        except NumericOutOfRangeError, InvalidNameError, AmbiguousFunctionError:  # It names none, or several.
             return None
 
     return find

@@ -7,6 +7,7 @@ from datetime import date, datetime
 from random import Random
 from typing import Any, Final, Protocol
 
+from mynode.base.identifiers import fold
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import (
     FeatureNotSupportedError,
@@ -106,7 +107,7 @@ def settings_of(context: SystemContext) -> SessionSettings:
 
 def _known_length(name: str) -> str:
     """The name in lower case. It is first cut to just over the longest setting name, so that this is always fast."""
-    return name[: 2 * MAX_IDENTIFIER_BYTES + 1].lower()
+    return fold(name[: 2 * MAX_IDENTIFIER_BYTES + 1])
 
 
 def _database(context: SystemContext) -> str:

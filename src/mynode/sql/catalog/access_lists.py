@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterable
 from typing import Final
 
+from mynode.base.identifiers import cut
 from mynode.relation.roles import EVERYBODY, Grant, Role, access_name, role_with
 from mynode.sql.catalog.objects import CatalogObjects
 from mynode.sql.catalog.privileges import find_role
@@ -31,5 +32,5 @@ def without_option(text: str) -> tuple[str, bool]:
 def asked_role(objects: CatalogObjects, named: int | str) -> Role:
     """`public`, or an oid that no role has, stands for a role without any grants of its own."""
     if isinstance(named, str):
-        return Role(EVERYBODY, named) if named == "public" else find_role(objects.catalog, named)
+        return Role(EVERYBODY, named) if named == "public" else find_role(objects.catalog, cut(named))
     return role_with(objects.catalog.roles, named) or Role(named, "")

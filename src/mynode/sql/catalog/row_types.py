@@ -12,6 +12,7 @@ from itertools import count
 from typing import Final
 
 from mynode.base.frozen import Frozen
+from mynode.base.identifiers import cut
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.sql.catalog.objects import FIRST_ID, OWNER, CatalogObjects, Relation, user_types
@@ -87,7 +88,7 @@ def _array_name(relation: Relation, taken: set[tuple[str, str]]) -> str:
     """PostgreSQL puts underscores before the name until no other type of the schema has it."""
     name = relation.name
     for _ in range(MAX_IDENTIFIER_BYTES):
-        name = f"_{name}".encode()[:MAX_IDENTIFIER_BYTES].decode(errors="ignore")
+        name = cut(f"_{name}")
         if (relation.schema, name) not in taken:
             break
     return name

@@ -29,8 +29,9 @@ from typing import Final, NamedTuple
 from sqlparse import tokens as kinds
 from sqlparse.lexer import Lexer
 
+from mynode.base.identifiers import cut, read_identifier
 from mynode.base.invariant import invariant
-from mynode.base.limits import MAX_IDENTIFIER_BYTES, MAX_STATEMENT_TOKENS
+from mynode.base.limits import MAX_STATEMENT_TOKENS
 from mynode.base.pausing import pause_if_due, with_pauses
 from mynode.base.sql_errors import (
     InvalidTextRepresentationError,
@@ -261,7 +262,7 @@ def _common_token(spaced: str) -> tuple[str, str, str]:
 
 def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
     if kind is _WORD_KIND:
-        value = _cut(_fold(found))
+        value = read_identifier(found)
         return Token(SYMBOLS.get(value, IDENTIFIER), found, value, position)
     if kind is _INTEGER_KIND:
         return Token(INTEGER, found, found, position)
@@ -294,16 +295,6 @@ def _rarer_token(kind: object, text: str, found: str, position: int) -> Token:
         tag_length = found.index("$", 1) + 1
         return Token(STRING, found, found[tag_length:-tag_length], position)
     raise _no_token(text, position)
-
-
-def _fold(word: str) -> str:
-    """The word with its ASCII letters in lower case. Other letters keep their case, as in PostgreSQL with UTF-8."""
-    return word.encode().lower().decode()
-
-
-def _cut(name: str) -> str:
-    """The name, cut to the maximum name length. PostgreSQL does the same, and migrations rely on it."""
-    return name.encode()[:MAX_IDENTIFIER_BYTES].decode(errors="ignore")
 
 
 def _plain_string(found: str) -> str:
@@ -354,7 +345,7 @@ def _quoted_name(found: str, position: int) -> str:
 def _checked_name(name: str, position: int) -> str:
     if not name:
         raise SqlSyntaxError('zero-length delimited identifier at or near """"', position=position)
-    return _cut(name)
+    return cut(name)
 
 
 def _parameter_number(found: str, position: int) -> str:

@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any, Final
 
+from mynode.base.identifiers import split_identifiers
 from mynode.base.limits import MAX_IDENTIFIER_BYTES
 from mynode.base.sql_errors import InvalidNameError
 from mynode.values.citext import Citext
@@ -43,17 +44,17 @@ from mynode.values.types import (
     Value,
 )
 
-_PART: Final = r'"(?:[^"]|"")+"|[^".\s]+'
-_NAME: Final = re.compile(rf"\s*(?:({_PART})\s*\.\s*)?({_PART})\s*")
-
 
 def _object_name(text: str) -> str:
     """The name of a text search object. Only a statement can look it up, so this checks the syntax alone."""
-    found = _NAME.fullmatch(text) if len(text) <= 8 * MAX_IDENTIFIER_BYTES else None
-    if found is None:
+    parts = split_identifiers(text, ".") if len(text) <= 8 * MAX_IDENTIFIER_BYTES else None
+    if not parts or len(parts) > 2 or not all(parts):
         raise InvalidNameError("invalid name syntax")
-    parts = [part if part[0] == '"' else part.lower() for part in found.groups() if part]
-    return ".".join(parts).removeprefix("pg_catalog.")
+    return ".".join(map(_written, parts)).removeprefix("pg_catalog.")
+
+
+def _written(name: str) -> str:
+    return name if re.fullmatch(r"[a-z0-9_]+", name) else '"{}"'.format(name.replace('"', '""'))
 
 
 PARSERS: Final[dict[SqlType, Callable[[str], Value]]] = {

@@ -6,10 +6,10 @@ prepared transactions. MyNode has neither, so all versions get the same messages
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable, Iterator, Sequence
 from typing import Final
 
+from mynode.base.identifiers import split_identifiers
 from mynode.base.sql_errors import FeatureNotSupportedError, InvalidNameError, InvalidParameterValueError
 from mynode.mvcc.slots import Position
 from mynode.relation import pgoutput
@@ -30,7 +30,6 @@ from mynode.values.types import Row, extension_of
 _OPTIONS: Final = frozenset(
     ("proto_version", "publication_names", "binary", "messages", "streaming", "two_phase", "origin")
 )
-_NAME: Final = r'\s*("(?:[^"]|"")+"|[^",\s]+)\s*'
 _VERSIONS: Final = ("1", "2", "3", "4")
 
 
@@ -126,9 +125,9 @@ class PgOutput:
 
 
 def _names_in(text: str) -> set[str]:
-    if not re.fullmatch(f"{_NAME}(?:,{_NAME})*", text):
+    if not (names := split_identifiers(text, ",")):
         raise InvalidNameError("invalid publication_names syntax")
-    return {name[1:-1].replace('""', '"') if name[0] == '"' else name.lower() for name in re.findall(_NAME, text)}
+    return set(names)
 
 
 def _time_us(transaction: ChangedTransaction) -> int:

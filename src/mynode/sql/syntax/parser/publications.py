@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Any, Final
 
+from mynode.base.identifiers import split_identifiers
 from mynode.base.sql_errors import SqlError, SqlSyntaxError
 from mynode.relation.publications import ACTIONS
 from mynode.sql.syntax import ast
@@ -101,7 +102,8 @@ def _option(name: str, text: str | None) -> tuple[str, object]:
                 detail='Valid values are "none" and "stored".',
             )
         return "has_generated", _GENERATED[text.lower()]
-    words = [word.strip().lower() for word in text.split(",")] if text.strip() else []
+    if (words := split_identifiers(text, ",")) is None:
+        raise SqlSyntaxError('invalid list syntax in parameter "publish"')
     if unknown := [word for word in words if word not in ACTIONS]:
         raise SqlSyntaxError(f'unrecognized value for publication option "publish": "{unknown[0]}"')
     return "actions", tuple(action for action in ACTIONS if action in words)

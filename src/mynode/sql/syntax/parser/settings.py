@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from typing import Final
 
+from mynode.base.identifiers import fold
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.literals import integer_literal
@@ -230,7 +231,7 @@ def _parse_name(cursor: Cursor) -> str:
     while cursor.symbol == ".":
         cursor.advance()
         name += f".{cursor.name('a setting name').value}"
-    return name.lower()
+    return fold(name)
 
 
 def _parse_values(cursor: Cursor) -> tuple[str, ...] | None:
