@@ -27,10 +27,12 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
     UndefinedFunctionError,
     WindowingError,
+    WrongObjectTypeError,
 )
 from mynode.relation.catalog import FIRST_OID
 from mynode.relation.names import INTERNAL
 from mynode.sql import plan
+from mynode.sql.analysis.binding import notations
 from mynode.sql.analysis.binding.addresses import equated
 from mynode.sql.analysis.binding.coercion import (
     TYPE_OF,
@@ -45,6 +47,7 @@ from mynode.sql.analysis.binding.collating import may_need_keys
 from mynode.sql.analysis.binding.domains import in_domain, with_attribute_rules
 from mynode.sql.analysis.binding.literals import integer_value, literal_value
 from mynode.sql.analysis.binding.named_arguments import in_order
+from mynode.sql.analysis.binding.notations import CASTS
 from mynode.sql.analysis.binding.notes import current_notes, note_columns, note_meaning, note_row
 from mynode.sql.analysis.binding.parameters import ParameterTypes
 from mynode.sql.analysis.binding.predicates import between, in_list, is_distinct, like, negated, null_if, similar
@@ -125,7 +128,6 @@ from mynode.values.types import (
     RECORD_ARRAY,
     REGTYPE,
     TEXT,
-    TYPE_NAMES,
     UNKNOWN,
     VOID,
     XID8,
@@ -135,7 +137,6 @@ from mynode.values.types import (
     collated,
     has_rows,
     is_collatable,
-    is_in_pg_type,
 )
 lazy from mynode.sql.analysis.binding import ordered_sets, window_calls
 lazy from mynode.sql.analysis.binding.aggregate_calls import (
@@ -155,10 +156,8 @@ lazy from mynode.sql.builtins.information import access_items
 
 PlanQuery: TypeAlias = "Callable[[ast.Query, Binder, bool], plan.QueryNode]"
 
-_CASTS: Final = frozenset(name.lower() for name in TYPE_NAMES if name.isidentifier() and is_in_pg_type(name.lower()))
-"""The names of types that can be called like functions: `date(x)` means `x::date`."""
 _SPECIAL_CALLS: Final = frozenset(
-    ("coalesce", "greatest", "least", "nullif", "grouping", "merge_action", "pg_typeof", *_CASTS, *WINDOW_FUNCTIONS)
+    ("coalesce", "greatest", "least", "nullif", "grouping", "merge_action", "pg_typeof", *CASTS, *WINDOW_FUNCTIONS)
 )
 """These names exist, although `plain_call` would not find them."""
 
@@ -301,7 +300,7 @@ class Binder:
             case ast.Collate():
                 return collation_binding.with_name(self.bind(node.operand), node.collation, self.settled)
             case ast.FunctionCall():
-                return self._call(node)
+                return self._call_or_other(node) if len(node.arguments) == 1 else self._call(node)
             case ast.RowValue():
                 return row_value(list(map(self.settled, self._entries(node))))
             case ast.WholeRow():
@@ -398,9 +397,9 @@ class Binder:
             found = self._whole_row(node.column, node.position)
         if found is None and node.table is None and node.column == "system_user":  # Not reserved, unlike in PostgreSQL.
             return self._spelled_out(node, function_call(node.column, (), node.position))
-        if found is None and node.table is not None and self._is_function_of_row(node.table, node.column):
-            row = ast.WholeRow(node.table, node.position)
-            return self._spelled_out(node, ast.FunctionCall(node.column, (row,), False, False, None, (), node.position))
+        if found is None and node.table is not None and self._has_source(node.table):
+            call = notations.as_call(node.column, ast.WholeRow(node.table, node.position), node.position, is_row=True)
+            found = self._if_function(node, call)
         return found or ColumnValue(self._scope.column(node.table, node.column, node.position))
 
     def _parameter(self, node: ast.Parameter) -> Expression:
@@ -410,16 +409,19 @@ class Binder:
         restricted = self._calls.coerced(value, whole.plain, CastLevel.ASSIGNMENT, node.position)
         return in_domain(restricted, domain_of(whole), self._ids, check_condition)
 
-    def _spelled_out(self, node: ast.ColumnReference, call: ast.FunctionCall) -> Expression:
-        note_meaning(node, call)
-        return self._call(call)
+    def _spelled_out(self, node: ast.Expression, usual: ast.Expression) -> Expression:
+        note_meaning(node, usual)
+        return self.bind(usual)
 
-    def _is_function_of_row(self, table: str, name: str) -> bool:
-        """Whether `table.name` means `name(table)`."""
-        catalog = current_catalog()
-        if not catalog.routines or not self._scope.has_source(table):
-            return False
-        return resolution.takes_row(name, catalog)
+    def _if_function(self, node: ast.Expression, call: ast.FunctionCall | None) -> Expression | None:
+        """The call that is written as a field; None if no function fits."""
+        try:
+            return None if call is None else self._spelled_out(node, call)
+        except UndefinedFunctionError:
+            return None
+
+    def _has_source(self, table: str) -> bool:
+        return self._scope.has_source(table) or (self._outer is not None and self._outer._has_source(table))
 
     def _system_column(self, node: ast.ColumnReference) -> Expression | None:
         """`ctid`, `xmin` or `xmax` of a table's row, in the innermost query that has the table."""
@@ -711,6 +713,28 @@ class Binder:
         bounds = [None if bound is None else self.bind(bound) for bound in written]
         return element_or_slice(self._calls, self.bind(node.array), node, bounds)
 
+    def _call_or_other(self, node: ast.FunctionCall) -> Expression:
+        """A call with one argument, which can also be a cast or a field; see `notations`."""
+        known = self._ids.notations
+        if id(node) not in known:
+            known[id(node)] = node, notations.as_cast(node, partial(self._on_trial, node))
+            if node.name in CASTS and notations.may_be_field(node) and self._kind_of(node) is None:
+                known[id(node)] = node, notations.as_field(node, *self._on_trial(node))
+        if (usual := known[id(node)][1]) is None:
+            mark = len(self.bare_columns)
+            try:
+                return self._call(node)
+            except UndefinedFunctionError as error:
+                is_own = error.position == node.position and notations.may_be_field(node)
+                if not is_own or (usual := notations.as_field(node, *self._on_trial(node))) is None:
+                    raise
+            del self.bare_columns[mark:]
+            known[id(node)] = node, usual
+        check_clauses(node)
+        if node.over is not None:
+            raise WrongObjectTypeError(f"{node.name} is not a window function", position=node.position)
+        return self._spelled_out(node, usual)
+
     def _call(self, node: ast.FunctionCall) -> Expression:
         if node.json is not None and not is_aggregate(node.name) and node.over is None:
             check_clauses(node)
@@ -787,7 +811,7 @@ class Binder:
         """
         if not _may_be_routine(node):
             return None
-        if node.name in _CASTS and not node.schema and list(map(type, node.arguments)) == [ast.StringLiteral]:
+        if node.name in CASTS and not node.schema and list(map(type, node.arguments)) == [ast.StringLiteral]:
             return None  # `int4('1')` is a constant.
         if id(node) not in self._ids.kinds_of_calls:
             rivals = is_aggregate(node.name) or node.name in _SPECIAL_CALLS
@@ -824,7 +848,15 @@ class Binder:
     def _field(self, node: ast.Field) -> Expression:
         if node.name is None:
             raise FeatureNotSupportedError('row expansion via "*" is not supported here', position=node.position)
-        row = self.row_to_take_apart(node)
+        if (known := self._ids.notations.get(id(node))) is not None and known[1] is not None:
+            return self._spelled_out(node, known[1])
+        mark, row = len(self.bare_columns), self.row_to_take_apart(node)
+        if node.name not in dict(row.type.fields):
+            del self.bare_columns[mark:]
+            call = notations.as_call(node.name, node.row, node.position, is_row=has_rows(row.type))
+            if (called := self._if_function(node, call)) is not None:
+                self._ids.notations[id(node)] = node, call
+                return called
         entry = entry_named(row, node.name, node.position)
         if not row.type.origin:
             note_row(entry, node.name)
@@ -981,7 +1013,7 @@ def check_condition(scope: Scope, node: ast.Expression, ids: ColumnIds) -> Expre
 
 def _is_cast(node: ast.FunctionCall) -> bool:
     """Whether a call such as `date(x)` is a cast. That of a literal is, even if a function has the name too."""
-    if len(node.arguments) != 1 or node.name not in _CASTS:
+    if len(node.arguments) != 1 or node.name not in CASTS:
         return False
     return isinstance(node.arguments[0], ast.StringLiteral) or not takes_one(node.name)
 

@@ -160,11 +160,13 @@ class Notes:
         return self._meanings.get(self._key(name))
 
     def spelling(self, node: object) -> ast.Expression | ast.Values | None:
-        """What a name stands for that is no column: a parameter, or a call as in `table.function`.
+        """What a name stands for that is no column, such as a parameter; or the usual form for one of the `notations`.
 
         For `VALUES (table.*)`, the same with each column written out.
         """
-        return self._meanings.get(self._key(node)) if isinstance(node, (ast.ColumnReference, ast.Values)) else None
+        may_have_one = isinstance(node, (ast.ColumnReference, ast.Values, ast.Field, ast.FunctionCall))
+        meaning: ast.Expression | ast.Values | None = self._meanings.get(self._key(node)) if may_have_one else None
+        return meaning and (self.spelling(meaning) or meaning)
 
     def outputs(self, item: ast.SelectItem) -> list[tuple[str, Expression]] | None:
         """The names and values of the columns that a `*` stands for; None for other items."""

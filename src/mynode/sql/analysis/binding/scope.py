@@ -33,14 +33,16 @@ MERGE_ACTION: Final = "\0action"
 class ColumnIds:
     """Creates the columns of one plan, each with its own id.
 
-    All binders of the plan also share its `repetitions`, and what they have found out about calls by a trial.
+    All binders of the plan also share its `repetitions`, and what they have found out about calls and fields by
+    a trial. Without that, nested ones would take exponential time.
     """
 
-    __slots__ = ("_next", "_subqueries", "kinds_of_calls", "repetitions")
+    __slots__ = ("_next", "_subqueries", "kinds_of_calls", "notations", "repetitions")
 
     def __init__(self) -> None:
         self.repetitions = Repetitions()
         self.kinds_of_calls: dict[int, tuple[ast.FunctionCall, str | None]] = {}
+        self.notations: dict[int, tuple[ast.Expression, ast.Expression | None]] = {}
         self._next = count(1)
         self._subqueries = count(1)
 

@@ -105,9 +105,11 @@ def candidates_for(node: ast.FunctionCall, catalog: Catalog) -> list[Routine]:
     return [each for each in found if node.routine in (None, each.id)]
 
 
-def takes_row(name: str, catalog: Catalog) -> bool:
-    """Whether a function with this name has the row of a table or view as its first parameter."""
-    return any(each.signature and isinstance(each.signature[0], tuple) for each in named(None, name, catalog))
+def has_exact_match(node: ast.FunctionCall, arguments: Sequence[Expression]) -> bool:
+    """Whether a routine takes the arguments of the call with just the types that they have."""
+    catalog, given = current_catalog(), Arguments(tuple(map(_uncollated, argument_types(arguments))), (), False)
+    choices = (arranged(each, given, catalog) for each in candidates_for(node, catalog))
+    return any(each is not None and tuple(each.candidate().types) == given.types for each in choices)
 
 
 class Choice(Frozen):
