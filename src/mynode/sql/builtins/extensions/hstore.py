@@ -61,7 +61,7 @@ def _of_pair(key: str | None, value: str | None) -> str | None:
     return None if key is None else written({key: value})
 
 
-def _with_pair(value: str | None, key: str | None, new: str | None) -> str:
+def with_pair(value: str | None, key: str | None, new: str | None) -> str:
     """For `SET value[key] = new`."""
     return of_pairs([(key, new), *_pairs(value or "")])
 
@@ -142,7 +142,7 @@ FUNCTIONS: Final = members_of(
         Function("hstore", (RECORD,), HSTORE, _of_row),
         Function("populate_record", (RECORD, HSTORE), RECORD, _populated, strict=False, nullable=True),
         Function("#=", (RECORD, HSTORE), RECORD, _populated, strict=False, nullable=True, is_operator=True),
-        Function("hstore_set", (HSTORE, TEXT, TEXT), HSTORE, _with_pair, strict=False),
+        Function("hstore_set", (HSTORE, TEXT, TEXT), HSTORE, with_pair, strict=False),
         returning("skeys", (HSTORE,), (("skeys", TEXT),), parse),
         returning("svals", (HSTORE,), (("svals", TEXT),), lambda value: parse(value).values()),
         returning("each", (HSTORE,), (("key", TEXT), ("value", TEXT)), _pairs),

@@ -33,11 +33,18 @@ class Variable(Frozen):
     collation: ast.CollationName | None = None
 
 
+class Slice(Frozen):
+    """`[low:high]`. Either bound can be left out."""
+
+    low: Sql | None
+    high: Sql | None
+
+
 class Target(Frozen):
-    """A variable, or a part of it: each step is the name of a field or a subscript."""
+    """A variable, or a part of it: each step is the name of a field, a subscript or a slice."""
 
     slot: int
-    steps: tuple[str | Sql, ...] = ()
+    steps: tuple[str | Sql | Slice, ...] = ()
 
 
 class Dynamic(Frozen):

@@ -265,14 +265,26 @@ class _Parser:
 
     def _target(self) -> nodes.Target:
         slot, fields = self._reference()
-        steps: list[str | Sql] = [*fields]
+        steps: list[str | Sql | nodes.Slice] = [*fields]
         while mark := self._accept("[", "."):
-            steps.append(self._advance().value if mark == "." else self._expression("]"))
-            if mark == "[":
-                self._advance()
+            steps.append(self._advance().value if mark == "." else self._subscript())
         if self._variables[slot].is_constant:
             raise RoutineError("22005", f'variable "{self._variables[slot].name}" is declared CONSTANT')
         return nodes.Target(slot, tuple(steps))
+
+    def _subscript(self) -> Sql | nodes.Slice:
+        """What follows a `[`, with its `]`."""
+        step: Sql | nodes.Slice
+        if self._accept(":"):
+            step = nodes.Slice(None, self._upper_bound())
+        else:
+            low = self._expression(":", "]")
+            step = nodes.Slice(low, self._upper_bound()) if self._accept(":") else low
+        self._expect("]")
+        return step
+
+    def _upper_bound(self) -> Sql | None:
+        return None if self._peek() == "]" else self._expression("]")
 
     def _targets(self) -> tuple[nodes.Target, ...]:
         targets = [self._target()]

@@ -1,10 +1,9 @@
-"""One call of a PL/pgSQL routine: its variables, and assignments to them and to their parts."""
+"""One call of a PL/pgSQL routine: its variables, and assignments to them."""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Mapping, Sequence
 from functools import partial
-from itertools import takewhile
 from typing import TYPE_CHECKING, Any, Final
 
 from mynode.base.errors import MyNodeError
@@ -22,11 +21,11 @@ from mynode.sql.analysis.routines.data_types import (
     written_type,
 )
 from mynode.sql.analysis.routines.embedded_sql import Sql, check_field
-from mynode.sql.builtins.arrays import append, element_at, with_element, with_element_at
-from mynode.sql.builtins.json_path_changes import assigning
+from mynode.sql.builtins.arrays import append, with_element
 from mynode.sql.catalog.names import use_types
 from mynode.sql.routines.frames import Frame
 from mynode.sql.routines.plpgsql import extra_checks, nodes
+from mynode.sql.routines.plpgsql.parts import PartAssignment
 from mynode.sql.routines.segments import Rest, Suspension
 from mynode.sql.runtime.spool import Spool
 from mynode.sql.syntax import ast
@@ -37,8 +36,6 @@ from mynode.values.records import Record
 from mynode.values.types import (
     BOOLEAN,
     INTEGER,
-    INTEGERS,
-    JSONB,
     RECORD,
     TEXT,
     Row,
@@ -63,7 +60,6 @@ AS_BOOLEAN = DataType(BOOLEAN)
 AS_INTEGER = DataType(INTEGER)
 AS_TEXT = DataType(TEXT)
 _AS_RECORD = DataType(RECORD)
-_AS_JSONB = DataType(JSONB)
 
 
 class Layout:
@@ -286,7 +282,7 @@ class BodyFrame(Frame):
         if target.steps:
             whole = kept_type(self.types[slot], self.context) if declared.type is RECORD else declared
             name = self.variables[slot].name
-            self.values[slot] = self._with_part(self._whole(slot), whole, name, target.steps, value, type_)
+            self.values[slot] = PartAssignment(self, name, value, type_).changed(self._whole(slot), whole, target.steps)
             return
         if declared.type is RECORD and isinstance(value, Record):
             self.types[slot] = type_ if type_.fields else record_type(value.names, field_types(value, type_))
@@ -301,38 +297,6 @@ class BodyFrame(Frame):
         """The error for a variable with NOT NULL."""
         name = self.variables[slot].name
         return NullValueNotAllowedError(f'null value cannot be assigned to variable "{name}" declared NOT NULL')
-
-    def _with_part(
-        self, old: Value, whole: DataType, name: str, steps: Sequence[str | Sql], value: Value, type_: SqlType
-    ) -> Value:
-        """`old` with the part that the steps lead to replaced."""
-        if not steps:
-            return whole.convert(value, type_, self.context)
-        step, rest = steps[0], steps[1:]
-        if isinstance(step, str):
-            if step not in whole.names:
-                check_field(name, whole.type, step)
-            entries = list(old.values if isinstance(old, Record) else [None] * len(whole.fields))
-            ordinal = whole.names.index(step)
-            entries[ordinal] = self._with_part(entries[ordinal], whole.fields[ordinal], step, rest, value, type_)
-            return whole.convert(Record(whole.names, tuple(entries)), whole.type, self.context)
-        if whole.type is JSONB and all(isinstance(each, Sql) for each in rest):
-            keys = [self.evaluate(each) for each in steps if isinstance(each, Sql)]
-            path = [AS_TEXT.convert(*key, self.context) for key in keys]
-            assign = assigning(len(path), to_array=keys[0][1] in INTEGERS).implementation
-            return assign(old, _AS_JSONB.convert(value, type_, self.context), *path)
-        if whole.declared.element is None:
-            raise DatatypeMismatchError(f"cannot subscript type {whole.type} because it does not support subscripting")
-        leading = [each for each in takewhile(lambda each: isinstance(each, Sql), steps) if isinstance(each, Sql)]
-        subscripts = [AS_INTEGER.convert(*self.evaluate(each), self.context) for each in leading]
-        known = [each for each in subscripts if isinstance(each, int)]
-        if len(known) < len(subscripts):
-            raise NullValueNotAllowedError("array subscript in assignment must not be null")
-        array = old if isinstance(old, tuple) else ()
-        element, rest = kept_type(whole.declared.element, self.context), steps[len(known) :]
-        new = self._with_part(element_at(array, *known), element, name, rest, value, type_)
-        changed = with_element_at(array, new, *known)
-        return changed if whole.domain is None else whole.convert(changed, whole.type, self.context)
 
     def assign_row(
         self, targets: Sequence[nodes.Target], row: Row | None, names: Sequence[str], types: Sequence[SqlType]
