@@ -106,6 +106,12 @@ class BoundStatement(Frozen, eq=False):
         binds_late = catalog.has_partitions or self.has_index_expressions or not isinstance(self.node, plan.DataPlan)
         return has_own_names or binds_late
 
+    @property
+    def _may_change_rows(self) -> bool:
+        if isinstance(self.node, plan.CreateTableAs):
+            return self.node.with_data and bool(self.node.changes)
+        return not self.only_explains and not isinstance(self.node, plan.SchemaPlan)
+
     def needs(self) -> Needs:
         """The privileges that it needs."""
         tables, calls = self.tables, self.facts.calls
@@ -119,13 +125,13 @@ class BoundStatement(Frozen, eq=False):
 
     def intents(self) -> Locks:
         """See `LockNotes.intents`."""
-        return {} if self.only_explains or isinstance(self.node, plan.SchemaPlan) else self.tables.locked
+        return self.tables.locked if self._may_change_rows else {}
 
     def uses(self) -> frozenset[tuple[bytes, Modes]]:
         """See `LockNotes.uses`. The privileges tell the named tables from those that only foreign keys lead to."""
         if isinstance(self.node, plan.LockTables):  # It asks for its own modes, perhaps with NOWAIT.
             return frozenset()
-        may_insert = not self.only_explains and not isinstance(self.node, plan.SchemaPlan)
+        may_insert = self._may_change_rows
         return frozenset(
             (row_prefix(need.object.id), ROW_EXCLUSIVE if may_insert and need.privilege == INSERT else ACCESS_SHARE)
             for need in self.tables.needs.values()

@@ -20,7 +20,7 @@ from mynode.sql.physical import statements
 from mynode.sql.physical.demands import ALL_ROWS
 from mynode.sql.physical.lower_statements import StatementLowering
 from mynode.sql.physical.scans import lowered_scan
-from mynode.sql.runtime.context import Execute, ExecutionContext, Export, letting_go, typed_if_deep
+from mynode.sql.runtime.context import Batches, Execute, ExecutionContext, Export, letting_go, typed_if_deep
 from mynode.sql.runtime.counts import tally_key
 from mynode.values.types import Row
 lazy from mynode.sql.commands.ddl import build as ddl
@@ -99,13 +99,17 @@ class StatementBuilder:
             case statements.Select() | statements.ModifyTable() | statements.WithChanges():
                 execute = self._builder.statement(node)
             case statements.CreateTableAs():
-                create = create_table_as(node.origin, self._builder.query(node.input))
-                execute = self._defining(node.origin, when_settled(create))
+                execute = self._defining(node.origin, when_settled(create_table_as(node.origin, self._source(node))))
             case _:
                 lowering.uses_routines |= ddl.fires_triggers(node)
                 execute = self._defining(node, ddl.build(node))
         execute = letting_go(execute) if lowering.keeps_rows else execute
         return typed_if_deep(execute) if lowering.is_deep else execute
+
+    def _source(self, node: statements.CreateTableAs) -> Batches:
+        if isinstance(node.input, statements.WithChanges):
+            return self._builder.statement(node.input)
+        return self._builder.query(node.input)
 
     def _defining(self, node: plan.SchemaPlan | plan.Compiled, change: Execute) -> Execute:
         return partial((self._schema_statement or unreachable("it can change the schema")).run, node, change)

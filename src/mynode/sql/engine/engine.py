@@ -484,9 +484,8 @@ def _is_valid(made: Planned | PreparedStatement, catalog: Catalog, source: ReadV
 
 
 def _filled_by(prepared: ast.DataStatement, creation: ast.CreateTableAs) -> ast.CreateTableAs:
-    if isinstance(prepared, ast.WithChanges):
-        raise FeatureNotSupportedError("CREATE TABLE AS does not support changes in WITH")
-    if not isinstance(prepared, ast.Query):
+    last = prepared.statement if isinstance(prepared, ast.WithChanges) else prepared
+    if not (isinstance(last, ast.Query) and isinstance(prepared, (ast.Query, ast.WithChanges))):
         raise WrongObjectTypeError("prepared statement is not a SELECT")
     return changed(creation, query=prepared)
 

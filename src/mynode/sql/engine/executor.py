@@ -126,11 +126,13 @@ def executor_for(bound: BoundStatement, columns: ResultColumns, *, uses_routines
 
 
 def _refusal(node: plan.Plan, tables: TableNames) -> Callable[[], SqlError] | None:
+    node = node.query if isinstance(node, plan.CreateTableAs) and node.with_data else node
+    if not isinstance(node, plan.DataPlan):
+        return None
     try:
-        if isinstance(node, plan.DataPlan) and tables.catalog.publications:
+        if tables.catalog.publications:
             replica_identity.check_identities(node, tables.catalog)
-        if isinstance(node, plan.DataPlan) or (isinstance(node, plan.CreateTableAs) and node.with_data):
-            _check_populated(tables.used.values())
+        _check_populated(tables.used.values())
     except SqlError as error:
         return partial(type(error), error.message, detail=error.detail, hint=error.hint)
     return None

@@ -43,6 +43,7 @@ class RoutineScope(Frozen, eq=False):
     @classmethod
     def of(cls, node: plan.Plan, tables: TableNames, facts: Facts) -> RoutineScope:
         """For a plan with these tables and calls."""
+        node = node.query if isinstance(node, plan.CreateTableAs) and node.changes else node
         is_query = isinstance(node, plan.Select)
         calls_reader = any(routine.volatility == "s" for routine, _ in facts.calls)
         only_reads = isinstance(node.plan if isinstance(node, plan.Explain) else node, plan.Select)

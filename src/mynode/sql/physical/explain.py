@@ -92,7 +92,8 @@ class Explanation(Frozen):
                 facts = {"Node Type": "ModifyTable", "Operation": operation, "Relation Name": table}
                 shown = Shown(f"{operation} on {table}", inputs=(self._node(node.input), *per_row), facts=facts)
             case statements.CreateTableAs(create, source):
-                shown = replace(schema_change(create), inputs=(self._node(source),) if create.with_data else ())
+                rows = self._statement(source) if isinstance(source, statements.WithChanges) else self._node(source)
+                shown = replace(schema_change(create), inputs=(rows,) if create.with_data else ())
             case _:
                 shown = schema_change(node)
         if below := [each.estimate for each in shown.inputs if each.estimate is not None]:

@@ -34,17 +34,19 @@ class StatementLowering(Lowering):
 
     def statement(self, node: plan.DataPlan) -> DataStatement:
         """The physical plan of a query or a change."""
-        match node:
-            case plan.WithChanges(common, statement):
-                self._among_changes = True
-                parts = (*(each.change for each in common), statement)
-                self.uses_routines |= any(map(self._fires, parts))
-                changes, main = tuple(self._part(each.change) for each in common), self._part(statement)
-                return WithChanges(node, changes, main)
-        return self._part(node)
+        return self._with_changes(node) if isinstance(node, plan.WithChanges) else self._part(node)
+
+    def _with_changes(self, node: plan.WithChanges) -> WithChanges:
+        self._among_changes = True
+        parts = (*(each.change for each in node.changes), node.statement)
+        self.uses_routines |= any(map(self._fires, parts))
+        changes, main = tuple(self._part(each.change) for each in node.changes), self._part(node.statement)
+        return WithChanges(node, changes, main)
 
     def create_table_as(self, node: plan.CreateTableAs) -> CreateTableAs:
         """It only stores its rows, so it looks at none of their columns."""
+        if node.changes:
+            return CreateTableAs(node, self._with_changes(node.query))
         return CreateTableAs(node, self.query(node.input, Demand(is_whole=True, looked_at=frozenset())))
 
     def _part(self, node: plan.Select | plan.ChangePlan | plan.Merge) -> Select | ModifyTable:

@@ -46,10 +46,10 @@ class WithChanges(Frozen, eq=False):
 
 
 class CreateTableAs(Frozen, eq=False):
-    """Creates a table with the rows of a query."""
+    """Creates a table with the rows of a query. If its WITH has changes, the query is a whole statement."""
 
     origin: plan.CreateTableAs
-    input: RowNode
+    input: RowNode | WithChanges
 
 
 type DataStatement = Select | ModifyTable | WithChanges

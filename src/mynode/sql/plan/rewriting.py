@@ -139,11 +139,14 @@ def _change_plan(node: plan.DataPlan | plan.SchemaPlan, change: Rule) -> plan.Da
         case plan.Select() | plan.Insert() | plan.Update() | plan.Delete() | plan.Merge():
             return _change_data_plan(node, change)
         case plan.WithChanges(changes, statement):
-            changed = tuple(replace(common, change=_change_data_plan(common.change, change)) for common in changes)
-            return plan.WithChanges(changed, _change_data_plan(statement, change))
+            return plan.WithChanges(_change_common(changes, change), _change_data_plan(statement, change))
         case plan.CreateTableAs():
-            return replace(node, input=change(node.input))
+            return replace(node, changes=_change_common(node.changes, change), input=change(node.input))
     return node
+
+
+def _change_common(changes: tuple[plan.CommonChange, ...], change: Rule) -> tuple[plan.CommonChange, ...]:
+    return tuple(replace(common, change=_change_data_plan(common.change, change)) for common in changes)
 
 
 def _change_data_plan[T: plan.Select | plan.ChangePlan | plan.Merge](node: T, change: Rule) -> T:

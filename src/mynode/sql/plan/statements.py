@@ -203,12 +203,23 @@ class CreateTable(Frozen):
 
 
 class CreateTableAs(Frozen):
-    """Creates a table without a primary key, and inserts the rows of the input if `with_data`. `table` is a draft."""
+    """Creates a table without a primary key, and inserts the rows of the input if `with_data`.
+
+    Attributes:
+        table: a draft.
+        changes: those in the WITH of its query. They run only if the table is filled.
+    """
 
     table: Table
     input: QueryNode
     if_not_exists: bool
     with_data: bool
+    changes: tuple[CommonChange, ...] = ()
+
+    @property
+    def query(self) -> WithChanges:
+        """The input and the changes, as a statement of their own."""
+        return WithChanges(self.changes, Select(self.input))
 
 
 class ChangeTypes(Frozen):

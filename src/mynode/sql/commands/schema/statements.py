@@ -5,6 +5,7 @@ from __future__ import annotations
 from typing import assert_never
 
 from mynode.base.frozen import replace
+from mynode.base.invariant import unreachable
 from mynode.base.sql_errors import (
     DuplicateTableError,
     FeatureNotSupportedError,
@@ -195,13 +196,19 @@ class Planner(DataPlanner):
 
     def _create_table_as(self, statement: ast.CreateTableAs) -> plan.CreateTableAs:
         schema = self._schema_of(statement)
-        rows = self._queries().query(statement.query)
+        match self.data_plan(statement.query):
+            case plan.WithChanges(changes, plan.Select(rows)):
+                pass
+            case plan.Select(rows):
+                changes = ()
+            case _:
+                unreachable("the statement ends with a query")
         table = new_tables.table_of_query(statement, schema, rows)
         table = replace(table, on_commit=statement.on_commit)
         if any(column.type.is_keyed for column in table.columns):
             values, types = list(map(ColumnValue, rows.columns)), [column.type for column in table.columns]
             rows = with_types(rows, values, types, TypedCalls(ParameterTypes({})), self.ids, 0)
-        return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data)
+        return plan.CreateTableAs(table, rows, statement.if_not_exists, statement.with_data, changes)
 
     def _create_table(self, statement: ast.CreateTable) -> plan.CreateTable:
         if statement.partition_of is not None:

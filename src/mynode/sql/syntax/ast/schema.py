@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
-from typing import Any, TypeAlias
+from typing import TYPE_CHECKING, Any, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.relation.schema import Identity as Identity
@@ -14,6 +14,9 @@ from mynode.sql.syntax.ast.node import Located
 from mynode.sql.syntax.ast.objects import ObjectChange, ObjectName, Tagged
 from mynode.sql.syntax.ast.queries import Query
 from mynode.sql.syntax.ast.user_types import AddLabel, RenameLabel
+
+if TYPE_CHECKING:
+    from mynode.sql.syntax.ast.changes import WithChanges
 
 
 class StoredExpression(Frozen):
@@ -333,7 +336,7 @@ class CreateTableAs(Located):
     table: TableName
     if_not_exists: bool
     columns: tuple[Identifier, ...]
-    query: Query
+    query: Query | WithChanges
     with_data: bool
     position: int
     on_commit: OnCommit | None = None

@@ -85,7 +85,7 @@ def _as_of(statement: ast.Statement, when: ast.IntegerLiteral | ast.StringLitera
     match statement:
         case ast.Query() | ast.CreateDatabase():
             return replace(statement, as_of=when)
-        case ast.CreateTableAs(query=query):
+        case ast.CreateTableAs(query=ast.Query() as query):
             return ast.FromPast(replace(statement, query=replace(query, as_of=when)), when, statement.position)
         case ast.Insert(source=ast.Query() as query, on_conflict=clause, returning=items, common_tables=()) if all(
             when.position < later.position for later in (clause, *items) if later is not None
@@ -100,10 +100,11 @@ def _as_of(statement: ast.Statement, when: ast.IntegerLiteral | ast.StringLitera
 
 def _into_table(statement: ast.Statement, select_position: int, table: ast.TableName) -> ast.CreateTableAs:
     """`SELECT ... INTO table` as CREATE TABLE ... AS. INTO must be in the first SELECT of the statement."""
-    first: object = statement
+    first: object = statement.statement if isinstance(statement, ast.WithChanges) else statement
     while isinstance(first, (ast.Query, ast.SetOperation)):
         first = first.body if isinstance(first, ast.Query) else first.operands[0]
-    if not (isinstance(statement, ast.Query) and isinstance(first, ast.Select) and first.position == select_position):
+    is_first = isinstance(first, ast.Select) and first.position == select_position
+    if not (is_first and isinstance(statement, (ast.Query, ast.WithChanges))):
         raise SqlSyntaxError("SELECT ... INTO is not allowed here", position=table.position)
     return ast.CreateTableAs(table, False, (), statement, True, statement.position)
 

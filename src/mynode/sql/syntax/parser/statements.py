@@ -8,26 +8,26 @@ from typing import Final
 
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.parser import copying, cursors, explain_options, maintenance, merge, objects, roles
+from mynode.sql.syntax.parser import copying, cursors, explain_options, maintenance, objects, roles
 from mynode.sql.syntax.parser.cursor import Cursor
 from mynode.sql.syntax.parser.ddl import parse_create, parse_drop, parse_truncate
 from mynode.sql.syntax.parser.discard import parse_discard
-from mynode.sql.syntax.parser.dml import parse_delete, parse_insert, parse_update
 from mynode.sql.syntax.parser.expressions import parse_expression
 from mynode.sql.syntax.parser.locking import parse_lock
 from mynode.sql.syntax.parser.names import parse_list, parse_table, parse_type
 from mynode.sql.syntax.parser.notifications import parse_listen, parse_notify, parse_unlisten
 from mynode.sql.syntax.parser.prepared import parse_execute
-from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query, parse_with_changes
+from mynode.sql.syntax.parser.queries import QUERY_STARTS, parse_query
 from mynode.sql.syntax.parser.refused import TWO_PHASES, refuse
 from mynode.sql.syntax.parser.settings import parse_cancel, parse_modes, parse_reset, parse_set, parse_show
+from mynode.sql.syntax.parser.with_changes import CHANGES, first_word, parse_with_statement
 from mynode.sql.syntax.tokens import END, STRING
 lazy from mynode.sql.syntax.parser import alter, materialized, routines
 
 
 def parse_statement(cursor: Cursor) -> ast.Statement:
     """One statement, without the semicolon after it."""
-    parse = _STATEMENTS.get(_first_word(cursor)) or _STATEMENTS_BY_NAME.get(cursor.token.text.lower())
+    parse = _STATEMENTS.get(first_word(cursor)) or _STATEMENTS_BY_NAME.get(cursor.token.text.lower())
     if parse is None:
         raise _unknown_statement(cursor)
     return parse(cursor)
@@ -110,25 +110,12 @@ def _parse_call(cursor: Cursor) -> ast.Call:
     return ast.Call(procedure, position)
 
 
-def _parse_with(cursor: Cursor) -> ast.DataStatement:
-    """`WITH ... {query | INSERT ... | UPDATE ... | DELETE ...}`."""
-    position = cursor.token.position
-    tables = parse_with_changes(cursor, _CHANGES)
-    parse_change = _CHANGES.get(_first_word(cursor))
-    common_tables = tuple(table for table in tables if isinstance(table, ast.CommonTable))
-    if len(common_tables) < len(tables):
-        return ast.WithChanges(tables, (parse_change or parse_query)(cursor), position)
-    if parse_change is None:
-        return replace(parse_query(cursor, common_tables=common_tables), position=position)
-    return replace(parse_change(cursor), common_tables=common_tables, position=position)
-
-
 def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execute:
     """`EXPLAIN [options] statement`."""
     position = cursor.advance().position
     is_query = cursor.symbol == "(" and cursor.following.symbol in QUERY_STARTS
     options = ast.ExplainOptions() if is_query else explain_options.parse_explain_options(cursor)
-    parse = _EXPLAINABLE.get(_first_word(cursor))
+    parse = _EXPLAINABLE.get(first_word(cursor))
     if parse is None:
         raise cursor.error(*(word for word in _SHOWN if word in _EXPLAINABLE), "EXECUTE")
     start = cursor.token.position
@@ -143,10 +130,6 @@ def _parse_explain(cursor: Cursor) -> ast.Explain | ast.ExplainTrace | ast.Execu
     if isinstance(statement, ast.Execute):
         return replace(statement, explained=options)
     return ast.Explain(statement, options, position)
-
-
-def _parse_merge(cursor: Cursor) -> ast.Merge:
-    return merge.parse_merge(cursor)  # A table that named this function would load its module.
 
 
 def _parse_maintenance(cursor: Cursor) -> ast.Statement:
@@ -176,15 +159,11 @@ def _parse_privileges(cursor: Cursor) -> ast.Statement:
 
 
 def _parse_alter(cursor: Cursor) -> ast.Statement:
-    return alter.parse_alter(cursor)  # See `_parse_merge`.
-
-
-def _first_word(cursor: Cursor) -> str:
-    return "MERGE" if cursor.token.value == "merge" else cursor.symbol  # MERGE is not a keyword
+    return alter.parse_alter(cursor)  # A table that named this function would load its module.
 
 
 def _parse_data_statement(cursor: Cursor) -> ast.DataStatement:
-    parse = _DATA_STATEMENTS.get(_first_word(cursor))
+    parse = _DATA_STATEMENTS.get(first_word(cursor))
     if parse is None:
         raise cursor.error(*(word for word in _SHOWN if word in _DATA_STATEMENTS))
     return parse(cursor)
@@ -216,19 +195,13 @@ def _parse_deallocate(cursor: Cursor) -> ast.Deallocate:
     return ast.Deallocate(None if cursor.accept("ALL") else cursor.name("a statement name").value, position)
 
 
-_CHANGES: Final[dict[str, Callable[[Cursor], ast.Modifying]]] = {
-    "INSERT": parse_insert,
-    "UPDATE": parse_update,
-    "DELETE": parse_delete,
-    "MERGE": _parse_merge,
-}
 _DATA_STATEMENTS: Final[dict[str, Callable[[Cursor], ast.DataStatement]]] = {
     "SELECT": parse_query,
     "VALUES": parse_query,
-    "WITH": _parse_with,
+    "WITH": parse_with_statement,
     "(": parse_query,
     "TABLE": parse_query,
-    **_CHANGES,
+    **CHANGES,
 }
 _EXPLAINABLE: Final[dict[str, Callable[[Cursor], ast.Statement]]] = {
     **_DATA_STATEMENTS,

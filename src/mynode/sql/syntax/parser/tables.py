@@ -35,6 +35,7 @@ from mynode.sql.syntax.parser.names import (
 from mynode.sql.syntax.parser.prepared import parse_execute
 from mynode.sql.syntax.parser.refused import TYPED_TABLES, accept_tablespace, refuse
 from mynode.sql.syntax.parser.storage import parse_storage_parameters
+from mynode.sql.syntax.parser.with_changes import parse_top_query
 
 CONSTRAINT_STARTS: Final = frozenset({"CONSTRAINT", "PRIMARY", "UNIQUE", "CHECK", "FOREIGN", "NOT"})
 """The words that begin a constraint of a table. All are reserved, so no column can have such a name."""
@@ -162,7 +163,7 @@ def _parse_filled_table(
     on_commit = _parse_on_commit(cursor, table)
     accept_tablespace(cursor)
     cursor.expect("AS")
-    query = parse_execute(cursor) if cursor.symbol == "EXECUTE" else cursor.query_parser(cursor)
+    query = parse_execute(cursor) if cursor.symbol == "EXECUTE" else parse_top_query(cursor)
     with_data = True
     if cursor.accept("WITH"):
         with_data = not cursor.accept("NO")

@@ -1,0 +1,104 @@
+-- The WITH of CREATE TABLE AS and of SELECT INTO is at the top level, so it can change rows.
+CREATE TABLE note (id int PRIMARY KEY, body varchar(9))
+INSERT INTO note SELECT g, 'n' || g FROM generate_series(1, 12) AS g
+CREATE TABLE a AS WITH gone AS (DELETE FROM note WHERE id = 1 RETURNING *) SELECT * FROM gone
+WITH changed AS (UPDATE note SET body = 'new' WHERE id = 2 RETURNING *) SELECT changed.body, note.body AS before INTO b FROM changed JOIN note USING (id)
+CREATE TEMP TABLE c (x, y) AS WITH one AS (SELECT 20 AS n), added AS (INSERT INTO note SELECT n FROM one RETURNING id) SELECT id, n FROM added, one UNION ALL VALUES (0, 0) ORDER BY 1 WITH DATA
+CREATE TABLE d AS WITH unread AS (DELETE FROM note WHERE id = 3) SELECT count(*) FROM note
+CREATE TABLE e AS WITH gone AS (DELETE FROM note RETURNING *) SELECT * FROM gone WITH NO DATA
+CREATE TABLE IF NOT EXISTS a AS WITH gone AS (DELETE FROM note RETURNING *) SELECT * FROM gone
+CREATE TABLE a AS WITH gone AS (DELETE FROM note RETURNING *) SELECT * FROM gone
+--> ERROR 42P07
+CREATE TABLE f AS WITH m AS (MERGE INTO note USING (VALUES (4), (21)) AS s (id) ON s.id = note.id WHEN MATCHED THEN DELETE WHEN NOT MATCHED THEN INSERT VALUES (s.id) RETURNING merge_action(), note.id) TABLE m
+CREATE TABLE g AS (WITH gone AS (DELETE FROM note WHERE id IN (5, 6) RETURNING id) SELECT 1 AS one FROM gone LIMIT 0)
+PREPARE take (int) AS WITH gone AS (DELETE FROM note WHERE id = $1 RETURNING *) SELECT * FROM gone
+CREATE TABLE h AS EXECUTE take(7)
+PREPARE no_query AS WITH gone AS (DELETE FROM note RETURNING *) INSERT INTO a SELECT * FROM gone
+CREATE TABLE i AS EXECUTE no_query
+--> ERROR 42809
+CREATE TABLE i AS WITH gone AS (DELETE FROM note RETURNING *) INSERT INTO a SELECT * FROM gone
+--> ERROR 42601
+CREATE TABLE i AS WITH one AS (SELECT 1) DELETE FROM note
+--> ERROR 42601
+CREATE TABLE i AS WITH gone AS (DELETE FROM note RETURNING *) SELECT 1 / (id - id) FROM gone
+--> ERROR 22012
+CREATE TABLE i AS SELECT * FROM (WITH gone AS (DELETE FROM note RETURNING *) TABLE gone) AS s
+--> ERROR 0A000
+CREATE MATERIALIZED VIEW i AS WITH gone AS (DELETE FROM note RETURNING *) TABLE gone
+--> ERROR 0A000
+CREATE VIEW i AS WITH gone AS (DELETE FROM note RETURNING *) TABLE gone
+--> ERROR 0A000
+SELECT * FROM a, b, d, h
+--> [1|n1|new|n2|12|7|n7]
+SELECT * FROM c
+--> [0|0]
+--> [20|20]
+SELECT * FROM f
+--> [DELETE|4]
+--> [INSERT|21]
+SELECT (SELECT count(*) FROM e), (SELECT count(*) FROM g), to_regclass('i')
+--> [0|0|NULL]
+SELECT format_type(atttypid, atttypmod) FROM pg_attribute WHERE attrelid = 'a'::regclass AND attnum > 0
+--> [character varying(9)]
+--> [integer]
+SELECT * FROM note
+--> [10|n10]
+--> [11|n11]
+--> [12|n12]
+--> [20|NULL]
+--> [21|NULL]
+--> [2|new]
+--> [8|n8]
+--> [9|n9]
+
+-- The changes have their constraints, triggers and privileges.
+CREATE TABLE remark (note int REFERENCES note, n int UNIQUE DEFERRABLE)
+INSERT INTO remark VALUES (8, 1)
+CREATE TABLE i AS WITH gone AS (DELETE FROM note WHERE id = 8 RETURNING *) TABLE gone
+--> ERROR 23503
+CREATE TABLE i AS WITH added AS (INSERT INTO remark VALUES (9, 1) RETURNING *) TABLE added
+--> ERROR 23505
+CREATE TABLE log (what text)
+CREATE FUNCTION count_new() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN INSERT INTO log SELECT TG_WHEN || count(*) FROM j; RETURN OLD; END'
+CREATE TRIGGER late AFTER DELETE ON note FOR EACH ROW EXECUTE FUNCTION count_new()
+CREATE TABLE j AS WITH gone AS (DELETE FROM note WHERE id IN (9, 10) RETURNING *) TABLE gone
+SELECT * FROM log
+--> [AFTER2]
+--> [AFTER2]
+CREATE OR REPLACE FUNCTION count_new() RETURNS trigger LANGUAGE plpgsql AS 'BEGIN TRUNCATE note CASCADE; RETURN OLD; END'
+CREATE TABLE i AS WITH gone AS (DELETE FROM note WHERE id = 11 RETURNING *) TABLE gone
+--> ERROR 55006
+DROP TRIGGER late ON note
+CREATE TABLE later (note int REFERENCES note DEFERRABLE INITIALLY DEFERRED)
+BEGIN
+CREATE TEMP TABLE k ON COMMIT DROP AS WITH added AS (INSERT INTO later VALUES (99) RETURNING *) TABLE added
+SELECT * FROM k
+--> [99]
+COMMIT
+--> ERROR 23503
+CREATE FUNCTION archive(wanted int) RETURNS int LANGUAGE plpgsql AS 'DECLARE n int; BEGIN CREATE TABLE l AS WITH gone AS (DELETE FROM note WHERE id = wanted RETURNING *) TABLE gone; GET DIAGNOSTICS n = ROW_COUNT; RETURN n; END'
+SELECT archive(11)
+--> [1]
+CREATE TABLE parted (id int) PARTITION BY LIST (id)
+CREATE TABLE part PARTITION OF parted DEFAULT
+CREATE TABLE m AS WITH added AS (INSERT INTO parted SELECT generate_series(1, 3000) RETURNING *) TABLE added
+CREATE TABLE n AS WITH gone AS (DELETE FROM parted WHERE id > 5 RETURNING *) TABLE gone
+SELECT (SELECT count(*) FROM m), (SELECT count(*) FROM n), (SELECT count(*) FROM parted)
+--> [3000|2995|5]
+CREATE PUBLICATION everything FOR TABLE log
+CREATE TABLE i AS WITH gone AS (DELETE FROM log RETURNING *) TABLE gone
+--> ERROR 55000
+CREATE ROLE clerk_of_notes
+GRANT SELECT ON note TO clerk_of_notes
+SET ROLE clerk_of_notes
+CREATE TEMP TABLE i AS WITH gone AS (DELETE FROM note RETURNING *) TABLE gone
+--> ERROR 42501
+RESET ROLE
+DROP OWNED BY clerk_of_notes
+DROP ROLE clerk_of_notes
+SELECT * FROM note
+--> [12|n12]
+--> [20|NULL]
+--> [21|NULL]
+--> [2|new]
+--> [8|n8]
