@@ -2,7 +2,8 @@
 
 - NaN equals NaN, and is greater than all other numbers. -0.0 equals 0.0. For NUMERIC, 1.0 equals 1.00.
 - Text is compared by code points; BYTEA and UUID by their bytes.
-- Arrays are compared by the first element that differs. There, NULL is the greatest value.
+- Arrays are compared by the first element that differs. There, NULL is the greatest value. Their dimensions and
+  bounds count only if all elements are equal.
 - `compare` returns None (unknown) for NULL. In an ascending order, NULL comes last.
 """
 
@@ -17,7 +18,7 @@ from typing import Any, Final, TypeAlias
 from uuid import UUID
 
 from mynode.base.pausing import MOST_AT_ONCE, pause_if_due, with_pauses
-from mynode.values.arrays import Bounded, like
+from mynode.values.arrays import Bounded, dimensions, elements, like
 from mynode.values.citext import Citext
 from mynode.values.documents import Json
 from mynode.values.embeddings.classes import Embedding
@@ -54,10 +55,19 @@ def order_key(value: Value) -> OrderKey:
     if isinstance(value, Record):
         return (0, _plain(value.values) or ArrayKey(value.values))
     if isinstance(value, tuple):
+        if value and isinstance(value[0], tuple):
+            return _matrix_key(value)
         if type(value) is Bounded:
             return (1.5, ArrayKey(tuple(value)), value.order_to_plain, value.lower)
-        return (1.5, _plain(value) or ArrayKey(value), 0)  # In another array it comes after all values, before NULL.
+        return (1.5, _plain(value) or ArrayKey(value), 0)
     return (0, value)
+
+
+def _matrix_key(array: tuple[Any, ...]) -> OrderKey:
+    """For several dimensions. The 2 puts it after each array of one dimension that has the same elements."""
+    flat, lengths = tuple(elements(array)), dimensions(array)
+    lower = array.lower if type(array) is Bounded else (1,) * len(lengths)
+    return (1.5, _plain(flat) or ArrayKey(flat), 2, len(lengths), lengths, lower)
 
 
 def _plain(values: tuple[Any, ...]) -> tuple[Any, ...] | None:
@@ -87,6 +97,12 @@ def has_labels(type_: SqlType) -> bool:
     return any(part.labels for part in type_.parts())
 
 
+def sorts_like_its_key(type_: SqlType) -> bool:
+    """Whether `key_codec` keeps the order. It sorts labels as texts, and arrays by their sub-arrays."""
+    entries = (entry for _, entry in type_.fields)
+    return type_.element is None and not type_.labels and all(map(sorts_like_its_key, entries))
+
+
 def order_key_for(type_: SqlType) -> Callable[[Value], OrderKey]:
     """`order_key` for any type. Labels are texts in Python, but sort in their declared order."""
     return (lambda value: order_key(_numbered(value, type_))) if has_labels(type_) else order_key
@@ -97,7 +113,7 @@ def _numbered(value: Value, type_: SqlType) -> Value:
     if isinstance(value, tuple):
         return like(value, tuple([_numbered(element, single) for element in with_pauses(value)]))
     if isinstance(value, Record):
-        return tuple(map(_numbered, value.values, [entry for _, entry in single.fields]))
+        return Record((), tuple(map(_numbered, value.values, [entry for _, entry in single.fields])))
     return single.labels.index(value) if single.labels and value is not None else value
 
 

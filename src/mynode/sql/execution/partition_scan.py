@@ -52,7 +52,7 @@ from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.rewriting import rewrite_plan, rewrite_query
 from mynode.sql.runtime.context import Batches, ExecutionContext
 from mynode.sql.system.partition_links import counterpart
-from mynode.values.compare import has_labels
+from mynode.values.compare import sorts_like_its_key
 from mynode.values.types import Row
 
 _FIRST_BATCH: Final = 16
@@ -179,7 +179,7 @@ class PartitionScans:
     def _direction(self, node: Node) -> int:
         """1 or -1 if the rows are wanted in the order of the node's ranges, or in the reverse order; otherwise 0."""
         (columns, values), keys = self._order, self._pruning(node).keys
-        if node.partitioning.strategy != "range" or keys != values[:1] or has_labels(keys[0].type):
+        if node.partitioning.strategy != "range" or keys != values[:1] or not sorts_like_its_key(keys[0].type):
             return 0
         return 1 if columns[0].descending == self._scan.reverse else -1
 

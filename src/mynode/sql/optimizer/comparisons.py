@@ -19,6 +19,7 @@ from mynode.sql.plan.expressions import (
     is_fixed,
     is_volatile,
 )
+from mynode.values.compare import sorts_like_its_key
 
 _ANSWERED: Final = MIRRORED.keys() - {"<>"}
 EQUALITIES: Final = ("=", "IN")
@@ -42,10 +43,12 @@ class Comparison(Frozen):
 
 
 def comparison(condition: Expression) -> Comparison | None:
-    """The condition as a comparison, if it is one."""
+    """The condition as a comparison, if it is one that keys can answer."""
     pause_if_due()
     match condition:
         case Call(function, (left, right)) if function.is_operator and function.name in _ANSWERED:
+            if function.name != "=" and not sorts_like_its_key(left.type):
+                return None
             if is_fixed(right):
                 return Comparison(left, function.name, (right,), condition)
             if is_fixed(left):

@@ -12,6 +12,7 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, TypeAlias
 
+from mynode.values.compare import sorts_like_its_key
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
@@ -150,6 +151,8 @@ class Pruning:
 def _test(condition: Expression, key: Expression) -> _Test | None:
     match condition:
         case Call(function, (left, right)) if function.is_operator and function.name in MIRRORED:
+            if function.name != "=" and not (key.type.labels or sorts_like_its_key(key.type)):
+                return None
             if left == key and is_fixed(right):
                 found = _Test(function.name, (right,))
             elif right == key and is_fixed(left):

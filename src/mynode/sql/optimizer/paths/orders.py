@@ -16,7 +16,7 @@ from mynode.relation.schema import KeyColumn
 from mynode.sql import plan
 from mynode.sql.optimizer.paths.usable_paths import keys_of
 from mynode.sql.plan.expressions import Expression, IsNull, Not, is_nullable
-from mynode.values.compare import has_labels
+from mynode.values.compare import sorts_like_its_key
 
 
 def ordered_by(
@@ -120,6 +120,6 @@ def never_null(access: plan.Access) -> Collection[int]:
 
 
 def _same_order(key: plan.SortKey, column: KeyColumn, nullable: bool, *, reverse: bool) -> bool:
-    if key.descending != (column.descending != reverse) or has_labels(key.value.type):  # A path sorts labels as texts.
+    if key.descending != (column.descending != reverse) or not sorts_like_its_key(key.value.type):
         return False
     return not nullable or key.nulls_first == (column.nulls_first != reverse)
