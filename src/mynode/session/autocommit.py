@@ -29,7 +29,7 @@ Why they run exactly once:
 
 from __future__ import annotations
 
-from collections.abc import Collection
+from collections.abc import Callable, Collection
 from contextlib import suppress
 from dataclasses import dataclass, field, replace
 from datetime import datetime
@@ -208,6 +208,13 @@ class Autocommit:
             is_fresh: whether the statement has opened a fresh view already.
         """
         yield from self._reply(request, (yield from self._outcome(request, parsed, is_fresh=is_fresh)))
+
+    def discard(self, request: StatementRequest, parsed: ParsedStatement, forget: Callable[[], None]) -> Steps[None]:
+        """Like `write`, for an `ast.DropTemporary`. If that is committed, `forget` is called before the reply."""
+        outcome = yield from self._outcome(request, parsed)
+        if isinstance(outcome, (_Done, Committed)):
+            forget()
+        yield from self._reply(request, outcome)
 
     def subscribe(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
         """Like `write`, for a statement about a subscription; see `session.subscribing`."""

@@ -401,7 +401,7 @@ class SessionData:
         return True
 
     def discard_temporary(self) -> None:
-        """Abandon the temporary tables. The sweeper drops them soon, but not before the transaction has committed."""
+        """Give up the temporary schema. Unless DISCARD has dropped it, the sweeper does."""
         if self.temporary is not None:
             self.discarded.append(self.temporary)
             self.temporary = self._variables_of = None

@@ -679,7 +679,8 @@ class Runner:
         """
         if isinstance(parsed.control, ast.AlterSystem):
             return Collected(alter_system(transaction, parsed.control, self._engine.catalog(transaction)).completion)
-        if self.data.block is None and self.data.state.settings.effective.is_read_only:
+        is_read_only = self.data.block is None and self.data.state.settings.effective.is_read_only
+        if is_read_only and type(parsed.ast) is not ast.DropTemporary:
             transaction = transaction.unrecorded()
             if (command := command_of(parsed)) not in ("DO", "CALL"):  # These fail at their first write.
                 transaction.check_writable(command)

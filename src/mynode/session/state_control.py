@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from dataclasses import replace
+from functools import partial
 from typing import Final, assert_never
 
 from mynode.base.errors import InvariantViolation
@@ -39,7 +40,7 @@ from mynode.session.tracing import COLUMNS as TRACE_COLUMNS
 from mynode.session.tracing import collect
 from mynode.session.transaction_block import command_of
 from mynode.sql.catalog.privileges import current_role, require_operator
-from mynode.sql.engine.engine import ParsedStatement, SqlEngine
+from mynode.sql.engine.engine import ParsedStatement, SqlEngine, parsed_from
 from mynode.sql.syntax import ast
 
 _UNTRACED: Final = (ast.SetVariable, ast.SetTransaction, ast.Show, ast.Prepare, ast.Deallocate, ast.Discard)
@@ -96,14 +97,8 @@ class StateControl:
                 yield self._runner.done(
                     request, WriteResult(Completion("SHOW", len(rows)), columns, rows), request.floor
                 )
-            case ast.Discard(what=what):
-                if what == "ALL":
-                    self._discard_all()
-                if what in ("ALL", "SEQUENCES"):
-                    self._data.last_numbers.clear()
-                if what in ("ALL", "TEMP"):
-                    self._data.discard_temporary()
-                yield self._runner.done(request, WriteResult(Completion(f"DISCARD {what}", -1)), request.floor)
+            case ast.Discard():
+                yield from self._discard(request, parsed, control.what)
             case ast.Listen(channel=channel):
                 view = yield from open_view(OpenFreshView())  # Earlier commits are applied, and so not delivered.
                 self._data.backend.listen((self._runner.transaction(view).database, channel))
@@ -131,10 +126,34 @@ class StateControl:
         system = system_settings((yield from self._runner.source()))
         return shown(show, self._data.state.settings, system | self._data.computed_settings())
 
+    def _discard(self, request: StatementRequest, parsed: ParsedStatement, what: str) -> Steps[None]:
+        """Temporary objects are dropped first, so that the session stays as it is if that fails."""
+        data, tag = self._data, f"DISCARD {what}"
+        if what == "ALL" and data.block is not None:
+            raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
+        version, forget = request.floor, partial(self._forget, what)
+        if what in ("ALL", "TEMP") and data.temporary is not None:
+            drop = parsed_from(parsed.text, ast.DropTemporary(tag))
+            if data.block is None:
+                return (yield from self._autocommit.discard(request, drop, forget))
+            data.block.check_may_run(drop)
+            coordinator = yield from self._runner.opened(data.block)
+            yield from self._runner.locked(coordinator, partial(self._runner.collect, request, drop, data.block.now))
+            version = coordinator.transaction.version
+        forget()
+        yield self._runner.done(request, WriteResult(Completion(tag, -1)), version)
+
+    def _forget(self, what: str) -> None:
+        """The part of DISCARD that changes only the session."""
+        if what == "ALL":
+            self._discard_all()
+        if what in ("ALL", "SEQUENCES"):
+            self._data.last_numbers.clear()
+        if what in ("ALL", "TEMP"):
+            self._data.discard_temporary()
+
     def _discard_all(self) -> None:
         """Reset everything but the database."""
-        if self._data.block is not None:
-            raise ActiveTransactionError("DISCARD ALL cannot run inside a transaction block")
         self._data.close_cursor(None)
         prepared_statements.remove(self._data, None)
         self._data.backend.unlisten(None)

@@ -16,6 +16,8 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import (
     table_exists,
 )
+from mynode.relation.keys import schema_record_key
+from mynode.relation.names import TEMPORARY, real_schema
 from mynode.relation.roles import CREATE, OWNERSHIP, SUPERUSER, SUPERUSER_ID, USAGE, Role
 from mynode.sql import plan
 from mynode.sql.catalog.extension_members import extension_with
@@ -42,7 +44,7 @@ def plan_change(statement: ast.ObjectChange) -> plan.ChangeObjects:
 
 def carry_out(statement: ast.ObjectChange, context: ExecutionContext) -> Completion:
     """Apply the statement's verb to its objects. Raises `SqlError`."""
-    context.transaction.check_writable(statement.tag)
+    context.transaction.check_writable(statement.tag, is_harmless=isinstance(statement, ast.DropTemporary))
     try:
         command = _run(statement, context)
     except SqlError:
@@ -68,6 +70,8 @@ def _run(statement: ast.ObjectChange, context: ExecutionContext) -> Command:
             )
         case ast.DropOwned():
             drop_owned(statement, command := Command(context, "DROP", cascade=statement.cascade))
+        case ast.DropTemporary():
+            drop_temporary(command := Command(context, "DROP", cascade=True))
         case ast.ReassignOwned():
             reassign_owned(statement, command := Command(context, "OWNER"))
         case _:
@@ -143,6 +147,15 @@ def drop_owned(statement: ast.DropOwned, command: Command) -> None:
         command = command.renewed()
         if owned := [each for each in kind.listed(command) if each.owner in roles and each.is_independent]:
             kind.drop(owned, command)
+
+
+def drop_temporary(command: Command) -> None:
+    """DISCARD TEMP. It drops the session's temporary objects without a notice, whichever of its roles owns them."""
+    kind, quiet = KINDS[ast.ObjectKind.SCHEMA](), command.renewed()
+    quiet.names.notices = []
+    command.transaction.get(schema_record_key(schema := real_schema(TEMPORARY), command.transaction.database))
+    if found := [each for each in kind.listed(quiet) if each.name == schema]:
+        kind.drop(found, quiet)
 
 
 def reassign_owned(statement: ast.ReassignOwned, command: Command) -> None:

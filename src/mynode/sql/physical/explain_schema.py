@@ -48,6 +48,8 @@ def schema_change(node: plan.SchemaPlan) -> Shown:
 
 
 def _objects(statement: ast.ObjectChange) -> str:
+    if isinstance(statement, ast.DropTemporary):
+        return ""
     if isinstance(statement, (ast.DropOwned, ast.ReassignOwned)):
         return ", ".join(role.name for role in statement.roles)
     objects = statement.objects if isinstance(statement, ast.DropObjects) else (statement.object,)

@@ -135,6 +135,12 @@ class DropOwned(Tagged):
     cascade: bool
 
 
+class DropTemporary(Tagged):
+    """What DISCARD TEMP and DISCARD ALL do to the catalog. No text is parsed as this."""
+
+    cascade: bool = True
+
+
 class ReassignOwned(Tagged):
     """`REASSIGN OWNED BY roles TO owner`."""
 
@@ -142,4 +148,6 @@ class ReassignOwned(Tagged):
     owner: Identifier
 
 
-ObjectChange: TypeAlias = CommentOn | RenameObject | SetSchema | ChangeOwner | DropObjects | DropOwned | ReassignOwned
+ObjectChange: TypeAlias = (
+    CommentOn | RenameObject | SetSchema | ChangeOwner | DropObjects | DropOwned | DropTemporary | ReassignOwned
+)
