@@ -142,10 +142,10 @@ async def test_a_busy_node_does_not_hide_that_there_is_no_quorum(nursery, autoju
             await a.session.execute(sql, timeout=15)
 
 
-@pytest.mark.parametrize("statements", [("DISCARD ALL",), ("BEGIN", "DISCARD TEMP", "SELECT 1")])
-async def test_discarded_tables_stay_gone_when_the_session_moves(nursery, autojump_clock, statements):
+@pytest.mark.parametrize(("before", "after"), [(["DISCARD ALL"], []), (["BEGIN", "DISCARD TEMP"], ["COMMIT"])])
+async def test_discarded_tables_stay_gone_when_the_session_moves(nursery, autojump_clock, before, after):
     async with roaming(nursery) as (it, a, _):
-        await a("CREATE TEMP TABLE draft (n integer)", *statements)
+        await a("CREATE TEMP TABLE draft (n integer)", *before)
         await it.harm("kill", a.node)
         assert await a("SELECT count(*) FROM pg_class WHERE relname = 'draft'") == [0]
-        assert await a("COMMIT", "CREATE TEMP TABLE draft AS SELECT 5 AS n", "TABLE draft") == [5]
+        assert await a(*after, "CREATE TEMP TABLE draft AS SELECT 5 AS n", "TABLE draft") == [5]
