@@ -12,7 +12,6 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Final, TypeAlias
 
-from mynode.values.compare import sorts_like_its_key
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.relation.keys import ABOVE
@@ -35,6 +34,7 @@ from mynode.sql.plan.expressions import (
     is_fixed,
 )
 from mynode.values.arrays import elements
+from mynode.values.compare import sorts_like_its_key
 from mynode.values.types import ANY, BOOLEAN, TEXT, TEXTS, UNKNOWN, Row, SqlType, holds_the_same
 
 Evaluate: TypeAlias = Callable[[Expression], Row]
