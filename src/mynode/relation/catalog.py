@@ -17,7 +17,7 @@ import msgpack
 from mynode.base.caches import cached
 from mynode.base.frozen import replace
 from mynode.base.sql_errors import DuplicateTableError, UndefinedObjectError
-from mynode.mvcc.cluster_version import cluster_origin, keep_version
+from mynode.mvcc.cluster_version import cluster_origin, has_newest_format, keep_version
 from mynode.mvcc.garbage import note_garbage
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
 from mynode.mvcc.transaction import Transaction
@@ -582,6 +582,8 @@ def put_table(transaction: Transaction, table: Table) -> None:
                 hint="You must specify an operator class for the index or define a default operator class "
                 "for the data type.",
             )
+    if (primary := table.primary_key) is not None and primary.included and not has_newest_format(transaction.view):
+        table = replace(table, primary_key=replace(primary, included=()))  # The last release forgot them, too.
     transaction.put(table_record_key(table.key, transaction.database), encode_table(table))
     mark_changed(transaction, table.schema)
 

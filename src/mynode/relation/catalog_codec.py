@@ -17,7 +17,7 @@
 |             | value, see `records`; default: NULL), generated;             sequence (a copy), or only the counter   |
 |             | and first_number (default: 1) of a usual one (`_usual_sequence`). Tables that are older than         |
 |             | sequences have only these                                                                            |
-| primary key | name, columns (positions)                                                                            |
+| primary key | name, columns (positions); included (since format 6)                                                 |
 | check       | name, condition                                                                                      |
 | foreign key | name, columns (positions), table, referenced (names); on_delete, on_update (default: NO ACTION),     |
 |             | match_full, deferrable, deferred (default: false). The table is given by its key                     |
@@ -606,6 +606,7 @@ def _decode_foreign_key(fields: _Fields) -> ForeignKey:
 
 def _encode_primary_key(key: PrimaryKey) -> _Fields:
     fields = _commented({"name": key.name, "columns": key.columns}, key)
+    fields = {**fields, "included": key.included} if key.included else fields
     return fields if key.constraint_comment is None else {**fields, "constraint_comment": key.constraint_comment}
 
 

@@ -179,12 +179,14 @@ class PrimaryKey(Frozen):
     Attributes:
         comment: of the index, which COMMENT ON INDEX sets.
         constraint_comment: of the constraint, which COMMENT ON CONSTRAINT sets.
+        included: ordinals of the columns of INCLUDE. They change nothing in how rows are stored.
     """
 
     name: str
     columns: tuple[int, ...]
     comment: str | None = None
     constraint_comment: str | None = None
+    included: tuple[int, ...] = ()
 
 
 EXPRESSION: Final = -1

@@ -26,7 +26,8 @@ def indexes_of(table: Table) -> list[Index]:
     found, key = [index for index in table.indexes if index.is_ready], table.primary_key
     if key is None:
         return found
-    return [Index(NO_ID, key.name, tuple(map(KeyColumn, key.columns)), True, True, is_primary=True), *found]
+    columns = tuple(map(KeyColumn, key.columns))
+    return [Index(NO_ID, key.name, columns, True, True, is_primary=True, included=key.included), *found]
 
 
 def _definition(part: Index | ForeignKey, table: Table) -> object:

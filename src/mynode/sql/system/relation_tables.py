@@ -123,7 +123,7 @@ def _columns(relation: Relation) -> abc.Sequence[Column]:
         types = [*column_types(of, index), *(of.columns[ordinal].type for ordinal in index.included)]
         return [Column(name, type_, False, 0) for name, type_ in zip(column_names(of, index), types, strict=True)]
     if index is not None:
-        return [Column(of.columns[ordinal].name, of.columns[ordinal].type, False, 0) for ordinal in index.columns]
+        return [Column(of.columns[at].name, of.columns[at].type, False, 0) for at in (*index.columns, *index.included)]
     return of.columns
 
 
@@ -223,11 +223,11 @@ def _indexes(objects: CatalogObjects) -> Iterator[Row]:
     for relation, table, index in _of_indexes(objects):
         columns = key_columns(index)
         is_key = isinstance(index, PrimaryKey) or index.is_primary
-        included: tuple[int, ...]
+        included = index.included
         if isinstance(index, PrimaryKey):
-            types, included, is_ready = [table.columns[ordinal].type for ordinal in index.columns], (), True
+            types, is_ready = [table.columns[ordinal].type for ordinal in index.columns], True
         else:
-            types, included, is_ready = column_types(table, index), index.included, index.is_ready
+            types, is_ready = column_types(table, index), index.is_ready
         yield (
             relation.oid,
             objects.oid_of(table.key),

@@ -39,7 +39,6 @@ from mynode.relation.schema import (
     Identity,
     Index,
     NotNull,
-    PrimaryKey,
     RowConstraint,
     Sequence,
     Table,
@@ -84,7 +83,7 @@ from mynode.sql.commands.schema.sequences import (
     with_sequences,
     without_defaults,
 )
-from mynode.sql.commands.schema.tables import define_check, define_column, key_ordinals
+from mynode.sql.commands.schema.tables import define_check, define_column, key_ordinals, primary_key_of
 from mynode.sql.plan.expressions import ColumnValue, Constant, Expression, is_volatile
 from mynode.sql.syntax import ast
 lazy from mynode.sql.analysis.partitions import tree as partition_tree
@@ -461,13 +460,14 @@ class _Alteration:
 
         kept_checks = [check for check in table.checks if dropped not in own_columns(check.condition, table)]
         key = table.primary_key
-        if key is not None and dropped in key.columns:
+        if key is not None and dropped in (*key.columns, *key.included):
             key = None
             self._rewrites = True
         self._table = replace(
             table,
             columns=table.columns[:dropped] + table.columns[dropped + 1 :],
-            primary_key=key and replace(key, columns=tuple(map(moved, key.columns))),
+            primary_key=key
+            and replace(key, columns=tuple(map(moved, key.columns)), included=tuple(map(moved, key.included))),
             checks=tuple(kept_checks),
             grants=tuple(grant for grant in table.grants if grant.column != table.columns[dropped].slot),
             foreign_keys=tuple(
@@ -713,8 +713,10 @@ class _Alteration:
         if action.is_primary or action.deferrable:
             self._table = replace(table, indexes=tuple(each for each in table.indexes if each is not index))
             columns = tuple(ast.Identifier(table.columns[key.ordinal].name, position) for key in index.columns)
-            unique = ast.Unique(name, columns, position, True, action.deferred, is_primary=action.is_primary)
-            self._add_constraint(unique if action.deferrable else ast.PrimaryKey(name, columns, position))
+            included = tuple(ast.Identifier(table.columns[ordinal].name, position) for ordinal in index.included)
+            modes = True, action.deferred, index.nulls_are_equal, action.is_primary
+            unique = ast.Unique(name, columns, position, *modes, included)
+            self._add_constraint(unique if action.deferrable else ast.PrimaryKey(name, columns, position, included))
             self._drop_references(
                 f"index {index.name}", cascade=False, hint="Foreign keys cannot use a deferrable key."
             )
@@ -757,8 +759,8 @@ class _Alteration:
         )
         return tuple(deferrable) if key is None else key.columns
 
-    def _prepare_primary_key(self, constraint: ast.PrimaryKey | ast.Unique) -> tuple[int, ...]:
-        """Make the columns of a new primary key NOT NULL. Returns their ordinals."""
+    def _prepare_primary_key(self, constraint: ast.PrimaryKey | ast.Unique) -> None:
+        """Make the columns of a new primary key NOT NULL."""
         table = self._table
         if self._key_columns():
             raise InvalidTableDefinitionError(
@@ -767,15 +769,15 @@ class _Alteration:
         ordinals = key_ordinals(constraint, {column.name: number for number, column in enumerate(table.columns)})
         for ordinal in ordinals:
             self._add_not_null(ast.NotNull(None, ast.Identifier(table.columns[ordinal].name, 0), constraint.position))
-        return ordinals
 
     def _add_primary_key(self, constraint: ast.PrimaryKey) -> None:
-        ordinals = self._prepare_primary_key(constraint)
+        self._prepare_primary_key(constraint)
         free = (name for name in default_names(self._table.name, (), "pkey") if not self._is_taken(name))
         name = constraint.name or next(free)
         if self._is_taken(name):
             raise DuplicateTableError(f'relation "{name}" already exists', position=constraint.position)
-        self._table = replace(self._table, primary_key=PrimaryKey(name, ordinals))
+        ordinals = {column.name: number for number, column in enumerate(self._table.columns)}
+        self._table = replace(self._table, primary_key=primary_key_of(constraint, name, ordinals))
         self._rewrites = True
 
     def _drop_constraint(self, action: ast.DropConstraint) -> None:

@@ -191,7 +191,7 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
     """
     primary_key = table.primary_key
     taken = {table.name} if primary_key is None else {table.name, primary_key.name}
-    said = set() if primary_key is None else {primary_key.columns}
+    said = set() if primary_key is None else {(primary_key.columns, primary_key.included)}
     indexes: list[Index] = []
 
     def is_taken(name: str) -> bool:
@@ -204,7 +204,7 @@ def unique_indexes(statement: ast.CreateTable, table: Table, tables: TableNames)
         if not isinstance(constraint, ast.Unique):
             continue
         index = unique_index(constraint, table, tables, is_taken)
-        columns = tuple(column.ordinal for column in index.columns)
+        columns = tuple(column.ordinal for column in index.columns), index.included
         if constraint.name is not None or not index.is_unique or index.nulls_are_equal or columns not in said:
             indexes.append(index)
             taken.add(index.name)

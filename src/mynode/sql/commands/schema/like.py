@@ -168,7 +168,7 @@ def _constraints(source: Table, like: ast.LikeTable) -> Iterator[ast.TableConstr
     if "indexes" not in like.including:
         return
     if source.primary_key is not None:
-        yield ast.PrimaryKey(None, named(source.primary_key.columns), like.position)
+        yield ast.PrimaryKey(None, named(source.primary_key.columns), like.position, named(source.primary_key.included))
     for index in source.indexes:
         if _is_key(index):
             columns = named(column.ordinal for column in index.columns)

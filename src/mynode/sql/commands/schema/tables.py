@@ -175,7 +175,7 @@ def _primary_key(statement: ast.CreateTable, ordinals: dict[str, int]) -> Primar
     """The key by which rows are stored; a deferrable primary key is an index instead."""
     match _primary_keys(statement):
         case [ast.PrimaryKey() as key]:
-            return PrimaryKey(key.name or default_name(statement.table.name, (), "pkey"), key_ordinals(key, ordinals))
+            return primary_key_of(key, key.name or default_name(statement.table.name, (), "pkey"), ordinals)
         case [_, second, *_]:
             raise InvalidTableDefinitionError(
                 f'multiple primary keys for table "{statement.table.name}" are not allowed', position=second.position
@@ -194,11 +194,14 @@ def with_free_key_name(table: Table, statement: ast.CreateTable, tables: TableNa
     return replace(table, primary_key=replace(key, name=next(free)))
 
 
-def key_ordinals(constraint: ast.PrimaryKey | ast.Unique, ordinals: Mapping[str, int]) -> tuple[int, ...]:
-    """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`.
+def primary_key_of(constraint: ast.PrimaryKey, name: str, ordinals: Mapping[str, int]) -> PrimaryKey:
+    """The key with this name. `ordinals` are those of the table's columns. Raises the errors of `key_ordinals`."""
+    columns = key_ordinals(constraint, ordinals)
+    return PrimaryKey(name, columns, included=tuple(ordinals[column.name] for column in constraint.included))
 
-    Rows are stored by this key, so it includes all columns anyway. Those of INCLUDE only have to exist.
-    """
+
+def key_ordinals(constraint: ast.PrimaryKey | ast.Unique, ordinals: Mapping[str, int]) -> tuple[int, ...]:
+    """The ordinals of a primary key's columns. Raises `UndefinedColumnError` or `DuplicateColumnError`."""
     for column in (*constraint.columns, *constraint.included):
         if column.name not in ordinals:
             raise UndefinedColumnError(f'column "{column.name}" named in key does not exist', position=column.position)

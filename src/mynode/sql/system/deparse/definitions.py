@@ -101,16 +101,14 @@ def index_definition(relation: Relation, column: int = 0, *, pretty: bool = Fals
     if not isinstance(table, Table) or index is None:
         unreachable(f"{relation.name} is not an index")
     if column:
-        keys = _keys(table, index, pretty=pretty)
+        keys = [*_keys(table, index, pretty=pretty), *(_names(table, (ordinal,)) for ordinal in index.included)]
         return keys[column - 1] if 0 < column <= len(keys) else ""
     unique = "UNIQUE " if is_unique(index) else ""
     name = shown(table.key) if pretty else f"{quoted(table.schema)}.{quoted(table.name)}"
     name = name if table.partitioning is None else f"ONLY {name}"
     columns = index_columns(table, index, pretty=pretty)
     text = f"CREATE {unique}INDEX {quoted(index.name)} ON {name} USING {method_of(index)} ({columns})"
-    if isinstance(index, Index) and index.included:
-        text += f" INCLUDE ({_names(table, index.included)})"
-    text += _nulls(index)
+    text += _included(table, index) + _nulls(index)
     if isinstance(index, Index) and index.options:
         text += f" WITH ({', '.join(map(_option_text, index.options))})"
     condition = index_condition(table, index, pretty=pretty)
@@ -178,7 +176,7 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
     table = constraint.table
     match constraint.of:
         case PrimaryKey() as key:
-            return f"PRIMARY KEY ({_names(table, key.columns)})"
+            return f"PRIMARY KEY ({_names(table, key.columns)}){_included(table, key)}"
         case NotNull() as own:
             names = _names(table, (ordinal for ordinal, each in table.not_nulls().items() if each == own))
             return f"NOT NULL {names}{' NO INHERIT' * own.no_inherit}{' NOT VALID' * own.not_valid}"
@@ -186,7 +184,7 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
             return exclusion_text(table, index, pretty=pretty) + _modes(index)
         case Index() as index:
             words = "PRIMARY KEY" if index.is_primary else "UNIQUE" + _nulls(index)
-            included = f" INCLUDE ({_names(table, index.included)})" if index.included else ""
+            included = _included(table, index)
             names = _names(table, (column.ordinal for column in index.columns))
             return f"{words} ({names}{' WITHOUT OVERLAPS' * index.has_period}){included}{_modes(index)}"
         case Check() as check:
@@ -207,6 +205,10 @@ def constraint_definition(constraint: Constraint, *, pretty: bool) -> str:
 
 def _key_names(names: Sequence[str], key: ForeignKey) -> str:
     return ", ".join([*map(quoted, names[:-1]), "PERIOD " * key.has_period + quoted(names[-1])])
+
+
+def _included(table: Table, index: Index | PrimaryKey) -> str:
+    return f" INCLUDE ({_names(table, index.included)})" if index.included else ""
 
 
 def _nulls(index: Index | PrimaryKey) -> str:
