@@ -63,9 +63,16 @@ def test_orders(rules, words):
 def test_icu_never_gets_a_long_run_of_marks(monkeypatch):
     """It would take a minute for this one."""
     given = []
-    monkeypatch.setattr(icu.Order, "key", lambda _, text: given.append(text) or b"")
+    monkeypatch.setattr(icu.Order, "_key", lambda _, __, text: given.append(text) or b"")
     collator("i:und").key("a" + "\u0301\u0316\u0f71" * 30_000)
     assert max(len(run) for text in given for run in text.split("\N{COMBINING GRAPHEME JOINER}")) < 200
+
+
+@pytest.mark.parametrize("rules", ["i:en", "c:en_US:en_US"])
+def test_a_late_letter_outweighs_an_early_case_or_accent(rules):
+    middle = "x" * 70_000
+    first, second, third = map(collator(rules).key, (f"A{middle}a", f"á{middle}b", f"a{middle}c"))
+    assert first < second < third
 
 
 def test_long_texts_are_equal_in_any_normal_form():

@@ -30,7 +30,7 @@ from mynode.values.portions import portions
 from mynode.values.types import Collating
 
 _AT_ONCE: Final = 65_536
-"""Longer texts are compared in portions of so many characters, because ICU cannot pause."""
+"""ICU gets no longer text in this thread, because it cannot pause."""
 _LONG_RUN: Final = 64
 _IGNORED: Final = "\N{COMBINING GRAPHEME JOINER}"
 _SIGNS: Final = bytes(
@@ -50,9 +50,13 @@ def _with_short_runs(text: str) -> str:
     return "".join(part + _IGNORED if len(part) == _LONG_RUN and all(map(_is_mark, part)) else part for part in parts)
 
 
-def _by_icu(order: icu.Order, text: str) -> str:
+def _by_icu(order: icu.Order, text: str, *, in_portions: bool = False) -> str:
+    """The keys of nondeterministic collations are `in_portions`, and must stay so: hash partitions depend on them."""
     text = text if len(text) <= _LONG_RUN or text.isascii() else _with_short_runs(text)
-    key = order.key(text) if len(text) <= _AT_ONCE else b"\1".join(map(order.key, portions(text, _AT_ONCE)))
+    if len(text) <= _AT_ONCE:
+        key = order.key(text)
+    else:
+        key = b"\1".join(map(order.key, portions(text, _AT_ONCE))) if in_portions else order.long_key(text)
     return key.decode("latin-1")
 
 
@@ -69,8 +73,10 @@ def _key_function(rules: str) -> Callable[[str], str]:
         case "c", locales:
             locale = locales.partition(":")[0]
             return str if locale == "C" else partial(_as_in_glibc, icu.Order(locale, only_letters=True))
-        case "i" | "n" as kind, locale:
-            return partial(_by_icu if kind == "n" else _with_ties_broken, icu.Order(locale))
+        case "i", locale:
+            return partial(_with_ties_broken, icu.Order(locale))
+        case "n", locale:
+            return partial(_by_icu, icu.Order(locale), in_portions=True)
     return older_collations.Order(rules).key
 
 

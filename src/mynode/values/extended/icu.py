@@ -9,31 +9,34 @@ from __future__ import annotations
 import ctypes
 import weakref
 from collections.abc import Callable
+from concurrent.futures import Future
 from ctypes import POINTER, byref, c_char_p, c_int, c_void_p, create_string_buffer
 from functools import cache
 from importlib.util import find_spec
 from itertools import count, takewhile
+from threading import Thread
 from typing import Any, Final
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_ROW_BYTES
+from mynode.base.pausing import TURN_S, pause_if_due
 from mynode.base.sql_errors import InvalidParameterValueError
 from mynode.values.portions import too_long
 
 VERSION: Final = "78"
 """The major version, which is a part of the name of each function."""
 _STATUS: Final = POINTER(c_int)
+_SORT_KEY: Final = "ucol_getSortKey", c_int, c_void_p, c_char_p, c_int, c_char_p, c_int
 _BUFFER_OVERFLOW: Final = 15
 _ALTERNATE, _SHIFTED, _SYMBOLS = 1, 20, 0x1002
 _MOST_NAME_BYTES: Final = 160
 
 
 @cache
-def _function(name: str, result: Any, *parameters: Any) -> Callable[..., Any]:
+def _function(name: str, result: Any, *parameters: Any, releases_gil: bool = False) -> Callable[..., Any]:
     module = find_spec("icu4py.messageformat") or unreachable("icu4py is installed")
-    found: Callable[..., Any] = ctypes.PYFUNCTYPE(result, *parameters)(
-        (f"{name}_{VERSION}", ctypes.PyDLL(module.origin))
-    )
+    prototype = (ctypes.CFUNCTYPE if releases_gil else ctypes.PYFUNCTYPE)(result, *parameters)
+    found: Callable[..., Any] = prototype((f"{name}_{VERSION}", ctypes.PyDLL(module.origin)))
     return found
 
 
@@ -56,7 +59,7 @@ class Order:
     def __init__(self, locale: str, *, only_letters: bool = False) -> None:
         self._handle = _checked(locale, _function("ucol_open", c_void_p, c_char_p, _STATUS), locale.encode())
         weakref.finalize(self, _function("ucol_close", None, c_void_p), self._handle).atexit = False
-        self._sort_key = _function("ucol_getSortKey", c_int, c_void_p, c_char_p, c_int, c_char_p, c_int)
+        self._sort_key = _function(*_SORT_KEY)
         if only_letters:
             set_attribute = _function("ucol_setAttribute", None, c_void_p, c_int, c_int, _STATUS)
             _checked(locale, set_attribute, self._handle, _ALTERNATE, _SHIFTED)
@@ -64,10 +67,30 @@ class Order:
 
     def key(self, text: str) -> bytes:
         """The sort key. It has no zero byte, and the byte 1 only between its levels."""
+        return self._key(self._sort_key, text)
+
+    def long_key(self, text: str) -> bytes:
+        """Like `key`, but it can pause. ICU cannot, so it runs in a thread, which may outlast the statement."""
+        found = Future[bytes]()
+
+        def compute() -> None:
+            try:
+                found.set_result(self._key(_function(*_SORT_KEY, releases_gil=True), text))
+            except MemoryError as error:
+                found.set_exception(error)
+
+        thread = Thread(target=compute, name="sort key", daemon=True)
+        thread.start()
+        while thread.is_alive():
+            thread.join(TURN_S)
+            pause_if_due()
+        return found.result(0)
+
+    def _key(self, sort_key: Callable[..., int], text: str) -> bytes:
         units, size = text.encode("utf-16", "surrogatepass")[2:], 4 * len(text) + 32
         while True:
             buffer = create_string_buffer(size)
-            needed = self._sort_key(self._handle, units, len(units) // 2, buffer, size)
+            needed = sort_key(self._handle, units, len(units) // 2, buffer, size)
             if needed <= size:
                 return buffer.value
             size = needed
