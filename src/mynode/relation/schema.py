@@ -62,7 +62,7 @@ class Sequence(Frozen):
         start: where RESTART begins.
         cache: how many numbers a node takes from the leader at once.
         belongs_to: the table and column slot that own the sequence, which is dropped with them. Then the table's owner
-            counts instead of `owner`, and INSERT on the table implies USAGE on the sequence.
+            counts instead of `owner`, and INSERT on the table with SELECT on the column implies USAGE on the sequence.
     """
 
     id: int
@@ -586,6 +586,12 @@ class Table(Frozen, dict=True):
             if column.name == column_name:
                 return ordinal
         return None
+
+    def numbers_itself(self, column: Column) -> bool:
+        """Whether the column is an identity column, or its sequence belongs to this table or to its parent."""
+        owner = column.sequence and column.sequence.belongs_to
+        is_own = owner is not None and owner[0] in (self.key, self.partition and self.partition.parent)
+        return is_own or column.identity is not Identity.SERIAL
 
     def number_of(self, ordinal: int) -> int:
         """A column's number in `pg_attribute`, which stays when other columns are dropped; 0 for `EXPRESSION`."""

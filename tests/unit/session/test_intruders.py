@@ -194,3 +194,14 @@ def test_a_view_of_its_own_tells_nothing_about_other_columns(database: SessionDa
 @pytest.mark.parametrize("objects", ["pg_shadow", "pg_catalog.pg_proc", "ALL TABLES IN SCHEMA information_schema"])
 def test_a_revoke_on_the_system_does_not_seem_to_work(database: SessionDatabase, objects: str) -> None:
     assert database.session().answer(f"REVOKE SELECT ON {objects} FROM PUBLIC").error.sqlstate == "0A000"
+
+
+def test_a_table_numbers_its_rows_without_a_grant_on_its_sequence(database: SessionDatabase, eve: LocalSession) -> None:
+    tables = "CREATE TABLE c (id SERIAL) PARTITION BY LIST (id); CREATE TABLE part PARTITION OF c DEFAULT"
+    administer(database, f"{tables}; GRANT INSERT ON c, part TO eve; ALTER TABLE c RENAME TO d")
+    for table in "d", "part":
+        eve.execute(f"INSERT INTO {table} DEFAULT VALUES")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute("SELECT nextval('c_id_seq')")
+    administer(database, "GRANT SELECT (id) ON d TO eve")
+    assert eve.execute("SELECT lastval(), nextval('c_id_seq')") == [(2, 3)]

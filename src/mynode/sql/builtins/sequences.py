@@ -19,7 +19,7 @@ from mynode.relation.catalog import Catalog, change_sequence, current_sequence, 
 from mynode.relation.counter_records import SequenceState
 from mynode.relation.counters import Numbers
 from mynode.relation.names import is_temporary
-from mynode.relation.schema import NO_ID, Column, Sequence
+from mynode.relation.schema import FIRST_OID, NO_ID, Column, Sequence
 from mynode.sql.builtins.catalog import CatalogContext, relation_in
 from mynode.sql.builtins.function import Function
 from mynode.sql.builtins.series import returning
@@ -42,10 +42,11 @@ class _Context(CatalogContext, Protocol):
     def unrecorded_facts(self) -> CatalogFacts: ...
 
 
-def next_number(column: Column) -> Function:
+def next_number(column: Column, *, needs_usage: bool) -> Function:
     """The function that returns the next number for a column that has a sequence.
 
-    The function raises `SequenceLimitError` or `NumericOutOfRangeError`.
+    The function raises `SequenceLimitError`, `NumericOutOfRangeError` or, if it `needs_usage` of the sequence,
+    `InsufficientPrivilegeError`.
     """
     sequence, check = column.sequence, integer_check(column.type)
     if sequence is None:
@@ -54,6 +55,13 @@ def next_number(column: Column) -> Function:
     def take(context: _Context) -> int:
         return check(context.numbers.next(sequence, context.writer or context.transaction))
 
+    def take_if_allowed(context: _Context) -> int:
+        if take not in context.kept:
+            current_sequence(_current(context), sequence)  # The grants are in this record.
+            _check_privilege(context, sequence.id, "USAGE, UPDATE")
+            context.kept[take] = True
+        return take(context)
+
     def take_from_new(context: _Context) -> int:
         """ADD COLUMN is planned before it creates the sequence."""
         transaction = context.writer or context.transaction
@@ -61,13 +69,21 @@ def next_number(column: Column) -> Function:
             created = context.kept[take] = current_sequence(transaction, sequence)
         return check(context.numbers.next(created, transaction))
 
-    implementation = take_from_new if sequence.id == NO_ID else take
+    implementation = take_from_new if sequence.id == NO_ID else take_if_allowed if needs_usage else take
     return Function("next number", (), column.type, implementation, takes_context=True, volatile=True)
 
 
 def _current(context: _Context) -> Transaction:
     """The transaction with all its writes. Sequences have no snapshots, not even in a cursor."""
     return (context.writer or context.transaction).with_later_writes()
+
+
+def _check_privilege(context: _Context, sequence_id: int, privileges: str) -> None:
+    """Like `_found`, for a sequence that the statement does not name. Its schema needs no privilege."""
+    facts, oid = context.unrecorded_facts(), FIRST_OID + sequence_id
+    if facts.has_privilege("sequence", None, oid, privileges) is False:
+        ((name,),) = context.facts().system_rows("pg_class", "relname", oid)  # The error depends on the whole catalog.
+        raise InsufficientPrivilegeError(f"permission denied for sequence {name}")
 
 
 def _next_value(context: _Context, of: int | str) -> int:
@@ -90,7 +106,8 @@ def _last_value(context: _Context) -> int:
     last = context.numbers.last
     if not last:
         raise PrerequisiteStateError("lastval is not yet defined in this session")
-    return last[next(reversed(last))]
+    _check_privilege(context, sequence_id := next(reversed(last)), "USAGE, SELECT")
+    return last[sequence_id]
 
 
 def _set_value(context: _Context, of: int | str, value: int, is_called: bool = True) -> int:

@@ -371,8 +371,9 @@ def has_privilege(
     if may_pass_on:
         return False
     if isinstance(on, Sequence) and on.belongs_to is not None and privilege == USAGE:
-        table = catalog.tables[on.belongs_to[0]]  # An INSERT reveals the next number anyway.
-        if is_granted(catalog, role, table, INSERT, column=ANY_COLUMN):
+        table = catalog.tables[on.belongs_to[0]]  # INSERT … RETURNING reveals the next number anyway.
+        may_insert = is_granted(catalog, role, table, INSERT, column=ANY_COLUMN)
+        if may_insert and has_privilege(catalog, role, table, SELECT, column=on.belongs_to[1]):
             return True
     if privilege == MAINTAIN:  # An owner always has it, because a list from before MAINTAIN existed cannot say so.
         return not reached_here(catalog, role).isdisjoint((MAINTAIN_ALL, on.owner))

@@ -61,10 +61,10 @@ def bind_default(node: ast.Expression, type_: SqlType, column_name: str, ids: Co
         return binder.assigned_value(Coalesce((value,), value.type), type_, column_name, node.position)
 
 
-def default_of(column: Column, ids: ColumnIds) -> Expression:
+def default_of(column: Column, table: Table, ids: ColumnIds) -> Expression:
     """The value of the column in a new row for which none is given."""
     if column.identity is not None:
-        return Call(next_number(column), ())
+        return Call(next_number(column, needs_usage=not table.numbers_itself(column)), ())
     default = column.default or (column.domain.default if column.domain and not column.domain.is_array else None)
     if default is None:
         return Constant(None, column.type.base)

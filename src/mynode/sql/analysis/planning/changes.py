@@ -204,7 +204,7 @@ class ChangePlanner:
     def _inserted_rows(self, table: Table, columns: tuple[PlanColumn, ...], statement: ast.Insert) -> plan.QueryNode:
         source = statement.source
         if isinstance(source, ast.DefaultValues):
-            return plan.ValueRows((tuple(default_of(column, self._ids) for column in table.columns),), columns)
+            return plan.ValueRows((tuple(default_of(column, table, self._ids) for column in table.columns),), columns)
         if isinstance(source, ast.CopiedRow):
             return self._copied_row(table, columns, statement, source)
         if isinstance(source, ast.ConstantRows) and not _stay_in_text(source, statement, table):
@@ -236,7 +236,7 @@ class ChangePlanner:
 
     def _full_row(self, table: Table, given: dict[int, Expression]) -> tuple[Expression, ...]:
         return tuple(
-            given[ordinal] if ordinal in given else default_of(column, self._ids)
+            given[ordinal] if ordinal in given else default_of(column, table, self._ids)
             for ordinal, column in enumerate(table.columns)
         )
 
@@ -250,7 +250,9 @@ class ChangePlanner:
             _refuse_generated(column, statement, node.position)
             values.append(copied_values.read(binder, node, column, for_condition=source.where is not None))
         for at, (column, node) in enumerate(zip(targets.values(), source.defaults, strict=False)):
-            values[at] = copied_values.or_default(values[at], binder.condition(node, "DEFAULT"), column, self._ids)
+            values[at] = copied_values.or_default(
+                values[at], binder.condition(node, "DEFAULT"), column, table, self._ids
+            )
         if source.where is None:
             row = self._full_row(table, dict(zip(targets, values, strict=True)))
             return value_rows([(row, binder.take_pending())], columns, self._ids)
@@ -279,7 +281,7 @@ class ChangePlanner:
         binder = self._queries.binder(Scope(), "VALUES")
 
         def bind(at: int, nodes: Sequence[ast.Expression | ast.Default]) -> list[Expression]:
-            return [self._inserted_value(table.columns[targets[at]], binder, node) for node in nodes]
+            return [self._inserted_value(table, targets[at], binder, node) for node in nodes]
 
         is_long = source.is_long and not ignored
         if is_long and (plain := plain_rows.plain_rows(source, bind, self._parameters, self._ids, is_read_whole=True)):
@@ -329,11 +331,14 @@ class ChangePlanner:
     def _inserted_row(
         self, table: Table, binder: Binder, given: dict[int, ast.Expression | ast.Default]
     ) -> tuple[Expression, ...]:
-        return tuple(self._inserted_value(column, binder, given.get(at)) for at, column in enumerate(table.columns))
+        return tuple(self._inserted_value(table, at, binder, given.get(at)) for at in range(len(table.columns)))
 
-    def _inserted_value(self, column: Column, binder: Binder, node: ast.Expression | ast.Default | None) -> Expression:
+    def _inserted_value(
+        self, table: Table, at: int, binder: Binder, node: ast.Expression | ast.Default | None
+    ) -> Expression:
+        column = table.columns[at]
         if isinstance(node, (ast.Default, NoneType)):
-            return default_of(column, self._ids)
+            return default_of(column, table, self._ids)
         return binder.assigned(node, column.type, column.name)
 
     def _assigned_column(self, column: Column, value: Expression, position: int) -> Expression:
@@ -450,7 +455,7 @@ class ChangePlanner:
                     target = _assignable(table, name, values, to_default=to_default, overrides=assignment.overrides)
                     column = table.columns[target]
                     values[target] = (
-                        default_of(column, self._ids)
+                        default_of(column, table, self._ids)
                         if isinstance(value, ast.Default)
                         else assigned(value, column.name, column.type)
                     )

@@ -9,7 +9,7 @@ from collections.abc import Callable
 from functools import partial
 
 from mynode.base.sql_errors import BadCopyFileFormatError
-from mynode.relation.schema import Column
+from mynode.relation.schema import Column, Table
 from mynode.sql.analysis.binding.binder import Binder
 from mynode.sql.analysis.binding.scope import ColumnIds
 from mynode.sql.analysis.binding.stored_expressions import default_of
@@ -42,7 +42,7 @@ def read(binder: Binder, node: ast.Expression, column: Column, *, for_condition:
     return value
 
 
-def or_default(value: Expression, is_marked: Expression, column: Column, ids: ColumnIds) -> Expression:
+def or_default(value: Expression, is_marked: Expression, column: Column, table: Table, ids: ColumnIds) -> Expression:
     """The column's default where the data has the marker of the option DEFAULT, and elsewhere the value."""
 
     def refuse(_: Value) -> Value:
@@ -51,7 +51,7 @@ def or_default(value: Expression, is_marked: Expression, column: Column, ids: Co
 
     has_default = column.identity or column.default or (column.domain and column.domain.default)
     default = (
-        default_of(column, ids)
+        default_of(column, table, ids)
         if has_default
         else Call(Function("default", (BOOLEAN,), value.type, refuse), (is_marked,))
     )

@@ -58,7 +58,7 @@ def _reach(table: Table, tables: TableNames, ids: ColumnIds) -> plan.ForeignKeys
                 changed.append(child)
     return plan.ForeignKeys(
         tuple(
-            plan.CascadedTable(row_rules(child, ids), tuple(default_of(column, ids) for column in child.columns))
+            plan.CascadedTable(row_rules(child, ids), tuple(default_of(column, child, ids) for column in child.columns))
             for child in cascaded.values()
         )
     )

@@ -282,7 +282,7 @@ class _Alteration:
         plain = {column.slot for column in self._added if column and not column.identity}
         for column in self._table.columns:
             if column.identity and column.slot in plain:  # Programs for d7b95e6 can give it a sequence afterwards.
-                values[column.slot] = default_of(column, self._ids)
+                values[column.slot] = default_of(column, self._table, self._ids)
         return plan.Rewrite(self._columns_before, tuple(values[column.slot] for column in self._table.columns))
 
     def _changed_sequences(self) -> Iterator[Sequence]:
@@ -387,7 +387,7 @@ class _Alteration:
         self._table = with_sequences(table, (definition,), self._tables)
         self._checks += [column.domain.name] if column.domain else []
         column = self._table.columns[-1]
-        value = default_of(column, self._ids)
+        value = default_of(column, self._table, self._ids)
         if is_volatile(value) or (column.generated is not None and not column.is_virtual):
             self._rewrites = True
         if definition.generated is not None:
@@ -576,7 +576,7 @@ class _Alteration:
         ordinal = self._ordinal(action.column)
         column = self._table.columns[ordinal]
         refuse_type_change(self._table, ordinal, action)
-        changed = with_type(column, action, self._ids)
+        changed = with_type(column, self._table, action, self._ids)
         if dependents_on({use := Use(self._table.oid, column.slot)}, self._tables.catalog):
             keeps_type = changed.type.oid == column.type.oid
             dependents.refuse_type_change(use, column.name, self._tables.catalog, keeps_type=keeps_type)

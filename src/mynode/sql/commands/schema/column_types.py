@@ -46,7 +46,7 @@ lazy from mynode.sql.analysis.routines import indexed
 _MICROSECONDS: Final = (6,)
 
 
-def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
+def with_type(column: Column, table: Table, action: ast.SetType, ids: ColumnIds) -> Column:
     """The column with its new type. Raises `DatatypeMismatchError` if its default cannot be converted."""
     changed = replace(column, type=resolve_column_type(action.type))
     changed = replace(changed, domain=domain_named(action.type))
@@ -60,7 +60,7 @@ def with_type(column: Column, action: ast.SetType, ids: ColumnIds) -> Column:
         if changed.default is not None and changed.type.base is not column.type.base:
             bind = partial(bind_default, type_=changed.type, column_name=changed.name, ids=ids)
             changed = replace(changed, default=redefined(changed.default, bind))
-        default_of(changed, ids)
+        default_of(changed, table, ids)
     except DatatypeMismatchError:
         raise DatatypeMismatchError(
             f'default for column "{column.name}" cannot be cast automatically to type {changed.type}',
