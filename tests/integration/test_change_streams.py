@@ -148,3 +148,12 @@ async def test_publications_are_named_as_in_sql(nursery, autojump_clock, name):
         assert await sql(f"SELECT chr(get_byte(data, 0)) FROM {changes}") == ["B", "R", "I", "C"]
         await consumer.query(START.format("").replace("'p'", f"'{name}'"))
         assert (await inserted(consumer))[0] == [1]
+
+
+async def test_long_names_of_a_login_are_cut(nursery, autojump_clock):
+    name = "n" * 70
+    async with proxied(nursery, f"CREATE USER {name}", f"CREATE DATABASE {name}") as world:
+        client = Client(await world.cluster.connect_postgres(), None, nursery)
+        await client.stream.send_all(message(b" ", b"\0\3\0\0user\0%b\0\0" % name.encode())[1:])
+        await client.answer()
+        assert await client("SELECT current_user, current_database()") == [(name[:63], name[:63])]

@@ -24,6 +24,7 @@ from mynode.base.errors import (
     ShuttingDownError,
 )
 from mynode.base.frozen import replace
+from mynode.base.identifiers import cut
 from mynode.base.limits import LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_KEPT_BYTES
 from mynode.base.log import Log
 from mynode.base.security.certificates import Certificates
@@ -281,7 +282,7 @@ class ProtocolServer(ABC):
 
     async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp) -> None:
         parameters = start.parameters
-        await _enter(session, _database(parameters), parameters["user"])
+        await _enter(session, _database(parameters), user_of(start))
         for name, value in start_settings(parameters):
             session.start(f"SET {_quoted(name)} TO {string_literal(value)}", at_start=True)
             await session.next_reply()
@@ -358,7 +359,7 @@ def user_of(start: StartUp) -> str:
     """The user whom the client names. Raises `ProtocolViolationError`."""
     if not (parameters := start.parameters).get("user"):
         raise ProtocolViolationError("no PostgreSQL user name specified in startup packet")
-    return parameters["user"]
+    return cut(parameters["user"])
 
 
 def _database(parameters: Mapping[str, str]) -> str:
@@ -366,7 +367,7 @@ def _database(parameters: Mapping[str, str]) -> str:
 
     The default is the database with the user's name, as in PostgreSQL.
     """
-    return parameters.get("database") or parameters["user"]
+    return cut(parameters.get("database") or parameters["user"])
 
 
 def replicates(parameters: Mapping[str, str]) -> bool:
@@ -399,4 +400,4 @@ def start_settings(parameters: Mapping[str, str]) -> list[tuple[str, str]]:
 
 
 def _quoted(name: str) -> str:
-    return ".".join(f'"{part.lower()}"' for part in name.replace('"', '""').split("."))
+    return ".".join(f'"{part}"' for part in name.replace('"', '""').split("."))
