@@ -242,7 +242,7 @@ async def test_a_cluster_is_upgraded_goes_back_and_is_upgraded_for_good(tmp_path
 
 
 async def test_an_empty_cluster_keeps_to_its_trial_until_the_time_is_up(tmp_path: Path) -> None:
-    """The leader stores the elapsed time in a record that the last release does not know."""
+    """An end that was called off leaves a record that the last release does not know."""
     upgraded: set[NodeId] = set()
     async with (
         real_cluster(tmp_path, nodes=3, open_node=last_release.opener(upgraded)) as cluster,

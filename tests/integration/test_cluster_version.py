@@ -217,7 +217,9 @@ async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nu
     def without_old_tables(catalog):
         begun.set()
         names = [name for name in catalog.tables if name.startswith("old_")]
-        return [migration.Task(f"table {name}", f"ALTER TABLE {name} RENAME TO new_{name[4:]}") for name in names]
+        return [
+            migration.Task(f"table {name}", f"ALTER TABLE public.{name} RENAME TO new_{name[4:]}") for name in names
+        ]
 
     def tables():
         return SqlClient(cluster.nodes[1]).execute("SELECT tablename FROM pg_tables WHERE tablename ~ '^(old|new)_'")
