@@ -27,6 +27,26 @@ async def test_workers_share_the_rows(nursery, autojump_clock, level):
         assert await a("COMMIT", "SELECT n FROM t ORDER BY id") == [0, 2, 0, 0, 5]
 
 
+@pytest.mark.parametrize(
+    ("condition", "rest"),
+    [
+        ("n % 2 = 1 ORDER BY id FOR UPDATE", [3, 5]),
+        ("n % 2 = 1 ORDER BY -id % 9 DESC FOR UPDATE SKIP LOCKED", [3, 5]),
+        ("n % 2 = 1 AND pg_try_advisory_xact_lock(id) ORDER BY id FOR UPDATE", [3, 5]),
+        ("is_odd(n) ORDER BY id FOR SHARE", [3, 5]),
+        ("n % 2 = 1 ORDER BY id LIMIT 2 FOR UPDATE", [3]),
+        ("n % 2 = 1 AND n <> 33 ORDER BY id LIMIT 2 FOR UPDATE", [5]),
+        ("id IN (SELECT id FROM t WHERE n < 6) AND n % 2 = 1 ORDER BY id LIMIT 9 OFFSET 0 FOR UPDATE", [3, 5]),
+    ],
+)
+async def test_a_row_that_did_not_match_at_the_opening_is_not_fetched(nursery, autojump_clock, condition, rest):
+    is_odd = "CREATE FUNCTION is_odd(n int) RETURNS bool STABLE LANGUAGE plpgsql AS 'BEGIN RETURN n % 2 = 1; END'"
+    async with users(nursery, *TABLE, is_odd) as (_, (a, b, _)):
+        assert await a(*declare(f"SELECT id FROM t WHERE {condition}"), "FETCH c") == [1]
+        assert await b("UPDATE t SET n = 10 * id + 3 WHERE id > 1") == []
+        assert await a("FETCH 9 c") == rest
+
+
 async def test_a_routine_locks_only_the_rows_that_it_fetches(nursery, autojump_clock):
     body = "DECLARE c CURSOR FOR TABLE t FOR UPDATE; BEGIN OPEN c; MOVE 2 FROM c; END"
     async with users(nursery, *TABLE) as (_, (a, b, _)):

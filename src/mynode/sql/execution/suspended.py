@@ -12,7 +12,8 @@ suspended in between; for its effects, see `recorded_calls`. Its rows are kept u
 The source reads the view and the writes of the cursor's opening. It is *outdated* if a row that it delivers for locking
 has changed since, if SKIP LOCKED or NOWAIT has learnt of a busy row, or if a SERIALIZABLE transaction has moved to a
 view in which the source would read something else. It then starts again on the portion's view, like a statement that
-runs again (`mvcc.recheck`), and leaves out the rows that were taken already.
+runs again (`mvcc.recheck`), and leaves out the rows that were taken already. A changed row must have matched at the
+opening, too, as far as `planning.cursors.candidates` can tell.
 
 Invariants:
 - No row is taken from an outdated source, and none is taken twice.
@@ -22,8 +23,8 @@ Invariants:
 from __future__ import annotations
 
 from collections import Counter
-from collections.abc import Callable, Generator, Iterator, Sequence
-from functools import cache
+from collections.abc import Callable, Generator, Iterator, Sequence, Set
+from functools import cache, cached_property
 from math import inf
 
 from msgspec.structs import replace
@@ -36,7 +37,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.validation import conflict
 from mynode.mvcc.view import ReadView
 from mynode.sql import plan
-from mynode.sql.analysis.planning.cursors import CursorParts
+from mynode.sql.analysis.planning.cursors import CursorParts, candidates
 from mynode.sql.execution.operators import checked_counts
 from mynode.sql.execution.output import long_ordinals, select
 from mynode.sql.execution.recorded_calls import RecordedCalls, with_recorded_calls
@@ -48,12 +49,16 @@ from mynode.values.types import Row
 
 
 class _Built(Frozen):
-    """`CursorParts`, ready to run. `finish` turns rows of the source into those of the result."""
+    """`CursorParts`, ready to run. `finish` turns rows of the source into those of the result.
+
+    `candidates` builds the query of that name, if there is one.
+    """
 
     source: Execute
     finish: RowsFunction
     keys: tuple[int, ...]
     counts: Callable[[ExecutionContext], Row]
+    candidates: Callable[[], Execute] | None
 
 
 def in_portions(
@@ -65,7 +70,9 @@ def in_portions(
     def built() -> _Built:
         finish = Compiler(parts.source.columns).rows(And(parts.locks) if parts.locks else None, parts.values)
         source = build(plan.Select(with_recorded_calls(parts.source), parts.has_effects))
-        return _Built(source, finish, parts.keys, Compiler().row_counts(parts.limit, parts.offset))
+        rows = candidates(parts) if parts.keys else None
+        every = None if rows is None else cache(lambda: build(plan.Select(rows, False)))
+        return _Built(source, finish, parts.keys, Compiler().row_counts(parts.limit, parts.offset), every)
 
     def run(context: ExecutionContext) -> Execution:
         query: SuspendedQuery | None = context.kept.get(SuspendedQuery)
@@ -133,6 +140,29 @@ class SuspendedQuery:
             self._skipped_now += skipped
             yield built.finish(batch, context)[skipped:]
         source.has_ended |= limit == 0
+
+
+class _Matched(Set[bytes]):
+    """The keys of the rows that matched at a cursor's opening, and have changed in the view. Computed at first use."""
+
+    def __init__(self, query: Callable[[], Execute], opening: ExecutionContext, view: ReadView) -> None:
+        self._query, self._opening, self._view = query, opening, view
+
+    @cached_property
+    def _keys(self) -> set[bytes]:
+        found, since = set[bytes](), self._opening.transaction.version
+        for batch in self._query()(self._opening):
+            found.update(self._view.tree.newer([key for row in batch for key in row if isinstance(key, bytes)], since))
+        return found
+
+    def __contains__(self, key: object) -> bool:
+        return key in self._keys
+
+    def __iter__(self) -> Iterator[bytes]:
+        return iter(self._keys)
+
+    def __len__(self) -> int:
+        return len(self._keys)
 
 
 class _Source:
@@ -255,7 +285,7 @@ class _Source:
         notes.claimed, notes.claims, notes.reads_exactly = given.claimed, given.claims, given.reads_exactly
         notes.intents = given.intents
         if own.version != self._opening.version and not own.records_searches:
-            notes.recheck = Recheck(self._opening.view)
+            notes.recheck = self._recheck(context, view)
         kept = {key: value for key, value in context.kept.items() if key is not SuspendedQuery}
         kept[RecordedCalls] = self._calls
         self._context = replace(
@@ -263,6 +293,23 @@ class _Source:
         )
         self._run = self._built.source(self._context)
         self._batches: Generator[list[Row], None, object] = self._run
+
+    def _recheck(self, context: ExecutionContext, view: ReadView) -> Recheck:
+        if (query := self._built.candidates) is None:
+            return Recheck(self._opening.view)
+        then = self._opening.for_statement(frozenset())
+        opening = replace(
+            context,
+            transaction=then,
+            before=None,
+            writer=None,
+            memory=Memory(),
+            outer={},
+            kept={},
+            held=[],
+            routines=None,
+        )
+        return Recheck(self._opening.view, _Matched(query, opening, view), is_settled=True)
 
     def _start_again(self, context: ExecutionContext, view: ReadView) -> None:
         """Rows that were skipped stay skipped, or they could come out of order."""

@@ -19,7 +19,16 @@ from mynode.sql.builtins.function import Function
 from mynode.sql.builtins.row_versions import ADDRESS, CURSOR_ROWS, XMIN
 from mynode.sql.builtins.volatility import may_read_settings
 from mynode.sql.plan.effects import has_volatile_source, is_lock, is_volatile, may_run_ahead, plan_is_volatile
-from mynode.sql.plan.expressions import Call, ColumnValue, Expression, columns_of, is_steady, walk
+from mynode.sql.plan.expressions import (
+    Call,
+    ColumnValue,
+    Expression,
+    columns_of,
+    conjunction,
+    conjuncts,
+    is_steady,
+    walk,
+)
 from mynode.sql.plan.parts import expressions, nodes
 from mynode.values.types import BIGINT
 
@@ -61,6 +70,29 @@ def cursor_parts(node: plan.QueryNode) -> CursorParts | None:
     if all(may_run_ahead(value) for each in nodes(parts.source) for value in expressions(each)):
         return parts if parts.locks or any(map(is_volatile, parts.values)) else None
     return replace(parts, source=plan.Limit(parts.source, Call(_FETCHED_ROWS, ()), None), has_effects=True)
+
+
+def candidates(parts: CursorParts) -> plan.QueryNode | None:
+    """A query without effects for the keys of all rows that the source could lock, if there is one.
+
+    It has no LIMIT, and takes volatile conditions to be true.
+    """
+    rows = _widened(parts.source)
+    keys = tuple(rows.columns[ordinal] for ordinal in parts.keys)
+    has_effects = not all(may_run_ahead(value) for each in nodes(rows) for value in expressions(each))
+    return None if has_effects else plan.Project(rows, tuple(map(ColumnValue, keys)), keys)
+
+
+def _widened(node: plan.QueryNode) -> plan.QueryNode:
+    match node:
+        case plan.Limit() | plan.Sort():
+            return _widened(node.input)
+        case plan.Filter():
+            condition = conjunction(tuple(each for each in conjuncts(node.condition) if not is_volatile(each)))
+            return _widened(node.input) if condition is None else plan.Filter(_widened(node.input), condition)
+        case plan.With() | plan.Project() | plan.Apply():
+            return replace(node, input=_widened(node.input))
+    return node
 
 
 def _parts(node: plan.QueryNode) -> CursorParts | None:
