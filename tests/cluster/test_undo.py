@@ -239,6 +239,11 @@ def test_a_view_cannot_take_the_place_of_the_table_during_the_question(database,
         database.undo(database.mistake("DELETE FROM tag"), "tag", user="mynode", is_confirmed=False)
 
 
+def test_no_virtual_column_runs_the_checks_of_a_domain_for_its_reader(database):
+    with pytest.raises(psycopg.errors.FeatureNotSupported, match="uses user-defined type"):
+        database.run("ALTER TABLE tag ADD shown text GENERATED ALWAYS AS (word::title) VIRTUAL")
+
+
 def give_properties(database):
     name = database.name
     database.run(

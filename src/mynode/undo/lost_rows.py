@@ -31,6 +31,12 @@ _COLUMNS: Final = """SELECT attname, attgenerated <> '',
             SELECT CASE WHEN typnamespace <> 'pg_catalog'::regnamespace THEN typname::text || '/' || typtype::text END
             FROM pg_type JOIN chain ON oid = id WHERE typtype <> 'd')
     FROM pg_attribute WHERE attrelid = %s AND attnum > 0 AND NOT attisdropped ORDER BY attnum"""
+_RUNS_CODE: Final = """SELECT attname FROM pg_attribute JOIN pg_class c ON c.oid = attrelid
+    JOIN pg_attrdef d ON adrelid = attrelid AND adnum = attnum
+    JOIN pg_depend ON classid = 'pg_attrdef'::regclass AND objid = d.oid AND refclassid = 'pg_type'::regclass
+    JOIN pg_type t ON t.oid = refobjid {}
+    WHERE attrelid = %s AND attgenerated = 'v' AND typtype = 'd' AND pg_get_userbyid(relowner) <> current_user"""
+"""Another role's virtual columns that cast to a domain, whose checks run as the reader. Release 0.5.0 accepted them."""
 
 type _Image = Sequence[str | None]
 
@@ -111,6 +117,12 @@ class LostRows:
                 f"the name or the columns of {self.name} have changed since version {version}",
                 hint="Repair it with FOR SYSTEM_TIME in SQL, or use `mynode restore-database`.",
             )
+        for clause in (then, ""):
+            if (name := value(self._connection, _RUNS_CODE.format(clause), oid)) is not None:
+                raise OperationRefusedError(
+                    f'the virtual column "{name}" of {self.name} could run its owner\'s code with your rights',
+                    hint="Run the command as the table's owner.",
+                )
 
     def _rows(self, version: int | None, condition: str = "false") -> str:
         """The table at a version or now, with all columns of the temporary table but `after`."""

@@ -14,7 +14,8 @@ from mynode.base.sql_errors import (
     SqlSyntaxError,
 )
 from mynode.relation.definitions import OWN, Use, uses_in
-from mynode.relation.schema import FIRST_OID, Column, Table
+from mynode.relation.dependencies import object_with
+from mynode.relation.schema import FIRST_OID, Column, Table, UserType
 from mynode.sql.analysis.binding.bound_trees import own_columns
 from mynode.sql.analysis.binding.index_expressions import columns_of
 from mynode.sql.analysis.binding.scope import ColumnIds
@@ -61,6 +62,8 @@ def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: 
     )
     if column.is_virtual and any(use.oid - FIRST_OID in current_catalog().routines for use in uses_in(text)):
         raise FeatureNotSupportedError("generation expression uses user-defined function", hint=_STORE)
+    if column.is_virtual and any(map(_is_domain, uses_in(text))):
+        raise FeatureNotSupportedError("generation expression uses user-defined type", hint=_STORE)
     if Use(OWN) in uses_in(text):
         raise InvalidObjectDefinitionError("cannot use whole-row variable in column generation expression")
     for ordinal in own_columns(text, table):
@@ -73,6 +76,12 @@ def with_generated(table: Table, name: str, written: ast.StoredExpression, ids: 
     return replace(
         table, columns=tuple(replace(each, generated=text) if each is column else each for each in table.columns)
     )
+
+
+def _is_domain(use: Use) -> bool:
+    """A cast to a domain would run its checks with the rights of whoever reads the column."""
+    found = object_with(use.oid, current_catalog())
+    return found is not None and isinstance(found[1], UserType) and found[1].is_domain
 
 
 def generated_from(table: Table, ordinal: int) -> Iterator[Column]:
