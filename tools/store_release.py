@@ -11,18 +11,20 @@ Write three scripts in tests/releases/COMMIT/ first, starting from those of the 
 The tool takes the release from git, runs it, and adds `files.tar.xz`, `answers.sql` and, with `--interface`,
 `interface.txt`. If the release needs packages that this version does not, put them on PYTHONPATH. The archive has:
 
-| name                                  | is                                                                 |
-|---------------------------------------|--------------------------------------------------------------------|
-| `cluster-killed`, `cluster-stopped`   | three nodes after both scripts; see `write_files`                  |
-| `embedded-killed`, `embedded-stopped` | an embedded database after both scripts                            |
-| `full.backup`, `increment.backup`     | backups of the cluster after each script; from d7b95e6 on          |
-| `continuous`, `backup-key`            | its continuous backup; from 6a5d4345 on                            |
-| `subscribed`                          | a node with a subscription that is behind; see `write_subscribed`  |
+| name                                  | is                                                                      |
+|---------------------------------------|-------------------------------------------------------------------------|
+| `cluster-killed`, `cluster-stopped`   | three nodes after both scripts; see `write_files`                       |
+| `embedded-killed`, `embedded-stopped` | an embedded database after both scripts                                 |
+| `full.backup`, `increment.backup`     | backups of the cluster after each script; from d7b95e6 on               |
+| `continuous`, `backup-key`            | its continuous backup; from 6a5d4345 on                                 |
+| `subscribed`                          | a node with a subscription that is behind; see `write_subscribed`       |
+| `machines`                            | three from `mynode init` and `join`, and their backup; from 7740a554 on |
 """
 
 from __future__ import annotations
 
 import argparse
+import copy
 import difflib
 import json
 import os
@@ -36,7 +38,7 @@ import tarfile
 import tempfile
 import time
 from collections.abc import Callable, Iterator, Mapping
-from contextlib import closing, contextmanager, suppress
+from contextlib import ExitStack, closing, contextmanager, suppress
 from pathlib import Path
 from urllib.request import urlopen
 
@@ -49,6 +51,10 @@ SUPPORT = ROOT / "tests" / "support"
 OFTEN = {"MYNODE_CHECKPOINT_ENTRIES": "7", "MYNODE_LOG_SEGMENT_BYTES": "4096"}
 SELDOM = {"MYNODE_CHECKPOINT_ENTRIES": "20"}
 PATIENCE_S = 60
+HERE = "file:///proc/self/cwd"
+"""A cluster stores the URL of its backup. This one is right wherever the files are unpacked."""
+MACHINES = {"a": "127.86.0.1:31605", "b": "127.86.0.2:31605", "c": "127.86.0.3:31605"}
+"""The roster stores these addresses, so no other test may use their hosts."""
 
 
 class Release:
@@ -64,22 +70,23 @@ class Release:
         self.pages = [work / "README.md", *work.glob("docs/*.md"), *work.glob("docs/sql/*.md")]
         self.has_backups = (work / "src" / "mynode" / "backup").is_dir()
         self.has_slots = (work / "src" / "mynode" / "mvcc" / "slots.py").exists()
+        self.has_init = (work / "src" / "mynode" / "cluster" / "setup").is_dir()
         (work / "token").touch(0o600)
         (work / "token").write_text(secrets.token_hex(32))
         self._environment = os.environ | {
             "PYTHONSAFEPATH": "1",  # or tests/support/grpc.py would hide the package
             "PYTHONPATH": os.pathsep.join([str(work / "src"), os.environ.get("PYTHONPATH", "")]),
-            "MYNODE_CLUSTER_TOKEN_FILE": str(work / "token"),
             "MYNODE_LOG_LEVEL": "error",
             "PYTHONDONTWRITEBYTECODE": "",
         }
+        self._token = {"MYNODE_CLUSTER_TOKEN_FILE": str(work / "token")}
         self._members = dict(enumerate(map(str, free_addresses(3)), 1))
         self.addresses = ",".join(self._members.values())
         self._running: list[str] = []
 
     def start(self, *arguments: object, settings: Mapping[str, str] = {}) -> subprocess.Popen[str]:
         command, pipe = [sys.executable, *map(str, arguments)], subprocess.PIPE
-        environment = {**self._environment, **settings}
+        environment = {**self._environment, **self._token, **settings}
         return subprocess.Popen(command, cwd=self.files, env=environment, stdin=pipe, stdout=pipe, encoding="utf-8")
 
     def output(self, *arguments: object) -> str:
@@ -124,6 +131,13 @@ class Release:
                 process.communicate()
         (self.files / name / "cluster.toml").write_text(f'cluster_id = "{cluster_id}"\nnodes = {nodes}\n')
 
+    def in_directory(self, name: str) -> Release:
+        """The same programs, run in this new directory, and without the token of the other clusters."""
+        other = copy.copy(self)
+        other.files, other._token = self.files / name, {}
+        other.files.mkdir()
+        return other
+
     def back_up(self, *arguments: str) -> None:
         if self.has_backups:
             self.output("-m", "mynode", "backup", *arguments, self.addresses)
@@ -134,11 +148,11 @@ class Release:
         """Create its directory and key, and return the settings for them."""
         if not self.has_slots:
             return {}
-        store, key = self.files / "continuous", self.files / "backup-key"
-        store.mkdir()
+        (self.files / "continuous").mkdir()
+        key = self.files / "backup-key"
         key.touch(0o600)
         key.write_text(secrets.token_hex(32))
-        return {"MYNODE_BACKUP_URL": store.as_uri(), "MYNODE_BACKUP_KEY_FILE": str(key)}
+        return {"MYNODE_BACKUP_URL": f"{HERE}/continuous", "MYNODE_BACKUP_KEY_FILE": str(key)}
 
 
 def _rows(target: str, *statements: str, database: str = "mynode") -> list[tuple[object, ...]]:
@@ -167,8 +181,9 @@ def _wait_for_row(target: str, query: str, database: str = "mynode") -> None:
 
 
 def _wait_until_it_listens(process: subprocess.Popen[str], address: str) -> None:
+    host, port = address.split(":")
     while process.poll() is None:
-        with suppress(ConnectionRefusedError), socket.create_connection(("127.0.0.1", int(address.split(":")[1]))):
+        with suppress(ConnectionRefusedError), socket.create_connection((host, int(port))):
             return
         time.sleep(0.1)
     sys.exit(f"the node at {address} has ended")
@@ -211,6 +226,36 @@ def write_subscribed(release: Release) -> None:
         _rows(address, "INSERT INTO item VALUES (3, repeat('long ', 4000))", "UPDATE item SET n = 4 WHERE n = 1")
 
 
+def write_machines(release: Release) -> None:
+    """The user `shop` has a table, and a job that has run twice or more. The backup has both."""
+
+    def output(*arguments: str) -> str:
+        return release.output("-m", "mynode", *arguments, "--data-dir", "a")
+
+    def sql(text: str) -> str:
+        return output("sql", "--format", "csv", "-c", text)
+
+    with ExitStack() as running:
+        for number, (name, address) in enumerate(MACHINES.items()):
+            command = (
+                ("join", "--token-file", f"a/join-token-{number}") if number else ("init", "--backup", f"{HERE}/backup")
+            )
+            place = "--foreground", "--listen", address, "--data-dir", name
+            process = running.enter_context(release.start("-m", "mynode", *command, *place))
+            running.callback(process.terminate)
+            _wait_until_it_listens(process, address)
+        sql("CREATE EXTENSION pg_cron; CREATE USER shop PASSWORD 'secret'; GRANT USAGE ON SCHEMA cron TO shop")
+        sql("CREATE TABLE tick (at TIMESTAMPTZ DEFAULT now(), who TEXT DEFAULT current_user)")
+        sql("ALTER TABLE tick OWNER TO shop")
+        sql("SET ROLE shop; SELECT cron.schedule('tick', '2 seconds', 'INSERT INTO tick DEFAULT VALUES')")
+        sql("CREATE EXTENSION pg_stat_statements; CREATE TABLE counted AS SELECT 7 AS n")
+        for _ in range(3):
+            sql("SELECT n FROM counted")
+        _wait_until(lambda: "twice" in sql("SELECT 'twice' FROM tick OFFSET 1"), "the job does not run")
+        for words in ("survives the loss of 1 node", "backup: up to date"):
+            _wait_until(lambda words=words: words in output("status"), f"the status does not say: {words}")
+
+
 def _stored(entry: tarfile.TarInfo) -> tarfile.TarInfo | None:
     """The entry without its owner; None for a ballast, which is megabytes without content."""
     if Path(entry.name).name == BALLAST_FILE:
@@ -231,6 +276,8 @@ def main() -> None:
         write_files(release)
         if release.has_slots:
             write_subscribed(release)
+        if release.has_init:
+            write_machines(release.in_directory("machines"))
         with tarfile.open(release.scripts / "files.tar.xz", "w:xz", preset=9) as archive:
             for path in sorted(release.files.iterdir()):
                 archive.add(path, path.name, filter=_stored)

@@ -6,7 +6,9 @@ import re
 import signal
 import tarfile
 from contextlib import closing
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from types import SimpleNamespace
 
 import pytest
 import trio
@@ -33,6 +35,7 @@ HERE = Path(__file__).parent
 RELEASES = sorted(path.parent.name for path in HERE.glob("*/files.tar.xz"))
 WITH_BACKUPS = [release for release in RELEASES if release != "306218a"]
 WITH_SLOTS = [release for release in WITH_BACKUPS if release not in ("d7b95e6", "f7b6e3a")]
+WITH_MACHINES = [release for release in WITH_SLOTS if release != "6a5d4345"]
 
 
 def unpacked(release: str, name: str, directory: Path) -> Path:
@@ -41,6 +44,7 @@ def unpacked(release: str, name: str, directory: Path) -> Path:
             if member.isfile() and member.name.split("/")[0] == name:
                 (directory / member.name).parent.mkdir(parents=True, exist_ok=True)
                 (directory / member.name).write_bytes(archive.extractfile(member).read())
+                (directory / member.name).chmod(member.mode)
     return directory / name
 
 
@@ -66,7 +70,7 @@ def without_versions(directory: Path) -> dict[bytes, bytes]:
 
 
 def test_the_releases() -> None:
-    assert {"306218a", "d7b95e6", "f7b6e3a", "6a5d4345"} <= set(RELEASES)
+    assert {"306218a", "d7b95e6", "f7b6e3a", "6a5d4345", "7740a554"} <= set(RELEASES)
 
 
 @pytest.mark.parametrize("name", ["embedded-stopped", "embedded-killed"])
@@ -78,8 +82,8 @@ def test_an_embedded_database(release: str, name: str, tmp_path: Path) -> None:
 
 
 @pytest.mark.cluster
-async def test_a_killed_cluster_of_the_oldest_release(tmp_path: Path) -> None:
-    release = "306218a"
+@pytest.mark.parametrize("release", ["306218a", "6a5d4345", "7740a554"])
+async def test_a_killed_cluster(release: str, tmp_path: Path) -> None:
     async with launched(unpacked(release, "cluster-killed", tmp_path)) as launcher:
         await launcher.hear("MyNode is ready")
         # Node 3 has missed entries, so it answers only after the others have sent them.
@@ -119,7 +123,6 @@ def test_backups(release: str, tmp_path: Path) -> None:
 @pytest.mark.parametrize("release", WITH_SLOTS)
 def test_a_continuous_backup(release: str, tmp_path: Path) -> None:
     url, key = unpacked(release, "continuous", tmp_path).as_uri(), unpacked(release, "backup-key", tmp_path)
-    key.chmod(0o600)
     assert verify(open_archive(url, key)) == 0
     restore([url], tmp_path / "restored", 1, None, key)
     original = unpacked(release, "cluster-killed", tmp_path) / "node-2"
@@ -136,6 +139,36 @@ def test_a_subscription_goes_on_where_it_was(release: str, tmp_path: Path) -> No
         run(follower, f"ALTER SUBSCRIPTION items CONNECTION '{source}'", "ALTER SUBSCRIPTION items ENABLE")
         run(source, "INSERT INTO item VALUES (5, 'new')")
         eventually(lambda: run(follower, rows), [(2, 7), (3, 20_000), (4, 6), (5, 3)])
+
+
+@pytest.mark.parametrize("name", ["embedded-stopped", "embedded-killed"])
+@pytest.mark.parametrize("release", WITH_MACHINES)
+def test_the_history(release: str, name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The node's clock is set back to the day of the files, or their history would expire."""
+    with tarfile.open(HERE / release / "files.tar.xz") as archive:
+        age = datetime.now(UTC) - datetime.fromtimestamp(max(member.mtime for member in archive), UTC)
+    monkeypatch.setattr("mynode.node.surroundings.datetime", SimpleNamespace(now=lambda zone: datetime.now(zone) - age))
+    with closing(mynode.connect(f"file:{unpacked(release, name, tmp_path)}", autocommit=True)) as old:
+        cursor = old.cursor()
+
+        def rows(sql: str) -> list[tuple[object, ...]]:
+            cursor.execute(sql)
+            return cursor.fetchall()
+
+        changes = rows("""SELECT version, committed_at, updated, deleted, truncated FROM mynode_changes
+                          WHERE relname = 'account' ORDER BY version""")
+        assert [each[2:] for each in changes] == [(2, 0, 0), (0, 1, 0), (0, 0, 2), (2, 0, 0)]
+        past = "SELECT id, balance, length(remark) FROM account FOR SYSTEM_TIME AS OF {} ORDER BY id"
+        assert [rows(past.format(version - 1)) for version, *_ in changes] == [
+            [(1, 10, None), (2, 20, 20_000), (3, 30, None)],
+            [(1, 11, None), (2, 21, 20_000), (3, 30, None)],
+            [(1, 11, None), (3, 30, None)],
+            [(1, 1100, None), (3, 3000, None)],
+        ]
+        between_scripts = changes[0][1] + timedelta(milliseconds=100)
+        assert rows(past.format(f"'{between_scripts}'")) == rows(past.format(changes[0][0]))
+        [(dropped,)] = rows("SELECT version FROM mynode_changes WHERE relname = 'dropped'")
+        assert rows(f"SELECT id FROM dropped AS OF SYSTEM TIME {dropped - 1} ORDER BY id") == [(1,), (2,)]
 
 
 def test_an_interrupted_conversion_continues(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
