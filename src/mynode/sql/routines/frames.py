@@ -504,8 +504,9 @@ class Frame:
             self.activation.transaction.check_may_change_rows("SELECT FOR UPDATE")
         if sql.parsed.is_read_only or isinstance(sql.parsed.ast, ast.Query):
             return  # A function in a query checks for itself.
-        if isinstance(sql.parsed.ast, (ast.Call, ast.Do)):
-            return
+        match sql.parsed.ast:
+            case ast.Call() | ast.Do(owner_of=None):
+                return
         if not self.may_write:
             raise FeatureNotSupportedError(f"{sql.command} is not allowed in a non-volatile function")
         self.context.transaction.check_may_change_rows(sql.command)

@@ -7,7 +7,7 @@ table's owner, restricted like the action of a foreign key (`runtime.acting`).
 from __future__ import annotations
 
 from mynode.base.frozen import replace
-from mynode.base.sql_errors import FeatureNotSupportedError
+from mynode.base.sql_errors import FeatureNotSupportedError, UndefinedParameterError
 from mynode.sql import plan
 from mynode.sql.analysis.binding.table_names import TableNames
 from mynode.sql.execution.copied import as_table_owner
@@ -23,9 +23,12 @@ def plan_statement(name: ast.TableName, text: str) -> plan.Compiled:
     """The statement's rows are not returned, but counted in the tag."""
 
     def run(context: ExecutionContext) -> Completion:
+        context.transaction.check_may_change_rows("DO FOR OWNER")
         catalog, parsed = context.unrecorded_catalog(), parsed_from(text, parse(text))
         if not isinstance(parsed.ast, ast.WithChanges):
             raise FeatureNotSupportedError("DO FOR OWNER can only run a WITH that changes rows")
+        if numbers := [node.number for node in ast.walk(parsed.ast) if isinstance(node, ast.Parameter)]:
+            raise UndefinedParameterError(f"there is no parameter ${max(numbers)}")
         table, prepared = TableNames(catalog).find(name), plan_nested(parsed, context)
         prepared.needs.check(catalog)
         with as_table_owner(table, context, is_action=True):
