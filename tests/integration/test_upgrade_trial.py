@@ -17,7 +17,7 @@ from mynode.mvcc.trial import BEGINNING, Trial, trial_of
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.storage.data_directory import claim, required_format
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
-from tests.integration.test_cluster_version import Planned, greet, records, restart, store
+from tests.integration.test_cluster_version import greet, records, restart, store
 from tests.integration.test_wrong_clocks import lead
 from tests.support.trials import founded_by_release
 
@@ -142,8 +142,8 @@ async def test_a_node_that_goes_back_starts_it_over(nursery, autojump_clock):
     await store(cluster, TRIAL, Trial(DAY_S - 10).encoded())
     go_back(cluster, 3)
     await trio.sleep(30)
-    with patch("mynode.actors.plumbing.trial_client.Feature", Planned):
-        assert await trial(cluster) == TrialStatus(1000 * DAY_S, (3,), (), ("telepathy",))
+    waiting = "the encryption of backup files", "the INCLUDE of primary keys"
+    assert await trial(cluster) == TrialStatus(1000 * DAY_S, (3,), (), waiting)
     with pytest.raises(MyNodeError, match="until all nodes are upgraded; still to be upgraded: node 3") as refusal:
         await cluster.nodes[1].finish_upgrade()
     assert (refusal.value.sqlstate, records(cluster)) == ("55000", ON_TRIAL)

@@ -40,8 +40,11 @@ _FOUNDED_WITHOUT_RECORD: Final = 5
 class Feature(Enum):
     """What needs `FORMAT`, and so waits for the end of a trial. `mynode status` lists the values.
 
-    A value is a noun phrase, as in `ADDRESS_LIMITS = "limits of addresses"`.
+    A value is a noun phrase. Until then, a use either fails or does what the last release did.
     """
+
+    ENCRYPTED_BACKUP_FILES = "the encryption of backup files"
+    INCLUDE_OF_PRIMARY_KEYS = "the INCLUDE of primary keys"
 
 
 class VersionRecord(NamedTuple):
