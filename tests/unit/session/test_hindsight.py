@@ -179,6 +179,24 @@ def test_a_redefined_function_is_harmless_without_borrowed_rights(original):
     assert answer == [("plain",)]
 
 
+@pytest.mark.parametrize("kind", ["VIRTUAL", "STORED"])
+def test_a_generated_column_that_masks_today_has_no_past(original, kind):
+    database = original.copy()
+    then = administer(
+        database,
+        f"SET ROLE boss; CREATE TABLE card (id int, n text, shown text GENERATED ALWAYS AS (n) {kind});"
+        " INSERT INTO card VALUES (1, 'secret'); GRANT SELECT (id, shown) ON card TO eve",
+    )
+    eve, query = database.session(user="eve"), f"SELECT shown FROM card AS OF SYSTEM TIME {then}"
+    administer(database, "ALTER TABLE card RENAME n TO number; ALTER TABLE card ADD more int")
+    assert eve.execute(query) == [("secret",)]
+    administer(database, "ALTER TABLE card ALTER shown SET EXPRESSION AS ('***')")
+    with pytest.raises(InsufficientPrivilegeError):
+        eve.execute(query)
+    assert eve.execute(query.replace("shown", "id")) == [(1,)]
+    assert database.session(user="boss").execute(query) == [("secret",)]
+
+
 def test_an_operator_in_a_policy_counts_as_a_function(original):
     database = original.copy()
     then = administer(database, "CREATE OPERATOR ~ (FUNCTION = mask, RIGHTARG = text)")
