@@ -2,6 +2,7 @@
 
 import pytest
 
+from mynode.base.sql_errors import SerializationFailureError
 from mynode.mvcc import side_effects
 from mynode.transactions import coordinator
 from tests.support.waiting import users
@@ -103,6 +104,55 @@ async def test_a_later_wait_repeats_no_setval_and_keeps_its_numbers(nursery, aut
         assert await c(NEXT) == [2]
 
 
+@pytest.mark.parametrize("level", LEVELS)
+@pytest.mark.parametrize("begin", BEGINNINGS)
+@pytest.mark.parametrize(
+    ("body", "stored"),
+    [
+        ("v := nextval('s'); {reset}", 501),
+        ("SELECT last_value INTO v FROM s; {reset}", 500),
+        ("v := currval('s'); {reset}", 500),
+        ("v := nextval('s'); v := v + (SELECT last_value FROM s) + nextval('s'); {reset}", 1504),
+        ("PERFORM setval('s', 7); SELECT last_value INTO v FROM s; v := v + nextval('s'); {reset}", 15),
+        ("v := nextval('other'); {reset}", 1),
+    ],
+)
+async def test_a_later_wait_keeps_what_sequences_said_before_setval(
+    nursery, autojump_clock, body, stored, begin, level
+):
+    body = body.format(reset="PERFORM setval('s', 1, false); UPDATE t SET n = v;")
+    async with users(nursery, *SET_UP, "CREATE SEQUENCE other", level=level) as (_, (a, b, c)):
+        await a("BEGIN", "UPDATE t SET n = 1")
+        waiting = await b.waits(NEXT, begin, f"DO $$ DECLARE v bigint; BEGIN {body} END $$")
+        await a("COMMIT")
+        assert await waiting.result() == []
+        assert (await b("SELECT DISTINCT n FROM t"), await c(NEXT)) == ([stored], [1])
+
+
+@pytest.mark.parametrize("begin", BEGINNINGS)
+async def test_a_number_of_another_sequence_comes_after_the_wait(nursery, autojump_clock, begin):
+    body = "PERFORM setval('s', 1); UPDATE t SET n = n + 1; RETURN nextval('other');"
+    async with users(nursery, *SET_UP, "CREATE SEQUENCE other", function(body), level=LEVELS[0]) as (_, (a, b, _)):
+        await a("BEGIN", "UPDATE t SET n = 1")
+        waiting = await b.waits(begin, "SELECT f()")
+        before = await a("SELECT nextval('other')")
+        await a("COMMIT")
+        assert await waiting.result() > before
+
+
+@pytest.mark.parametrize("begin", BEGINNINGS)
+@pytest.mark.parametrize("question", ["nextval('s')", "last_value FROM s"])
+async def test_a_new_question_about_the_time_before_setval_fails(nursery, autojump_clock, question, begin):
+    body = f"""IF EXISTS (SELECT FROM t WHERE n = 1) THEN PERFORM {question}; END IF;
+        PERFORM setval('s', 1, false); UPDATE t SET n = 2; RETURN 0;"""
+    async with users(nursery, *SET_UP, function(body), level=LEVELS[0]) as (_, (a, b, c)):
+        await a("BEGIN", "UPDATE t SET n = 1")
+        waiting = await b.waits(begin, "SELECT f()")
+        await a("COMMIT")
+        assert await waiting.result() == "40001"
+        assert (await c("SELECT DISTINCT n FROM t"), await c(NEXT)) == ([1], [1])
+
+
 async def test_setval_rests_on_no_stale_view(nursery, autojump_clock):
     async with users(nursery, *SET_UP) as (cluster, (a, b, c)):
         await b("TABLE t")
@@ -148,7 +198,11 @@ def test_a_run_that_takes_another_course_performs_its_effects(monkeypatch):
             effects.once("s", call, lambda call=call: performed.append(call))
         return effects.draw("s", numbers.__next__)
 
-    assert [run("a", "b"), run("a", "b"), run("c", "b"), run()] == [0, 0, 1, 2]
+    assert [run("a", "b"), run("a", "b"), run("c", "b")] == [0, 0, 1]
     assert performed == ["a", "b", "c", "b"]
+    with pytest.raises(SerializationFailureError):
+        run()
     monkeypatch.setattr(side_effects, "MAX_RECORDED_INPUTS", 0)
-    assert [run("d"), run("d")] == [3, 4]
+    assert run("d") == 2
+    with pytest.raises(SerializationFailureError):
+        run("d")

@@ -155,7 +155,7 @@ class Scopes(Protocol):
     Attributes:
         is_eager: whether each statement that may need locks must run in a `waiting` block.
         refused: the keys for which a NOWAIT has failed in such a block.
-        side_effects: those of the statement, once this run has reached one.
+        side_effects: those of the statement, until this run ends.
     """
 
     is_eager: bool

@@ -252,10 +252,12 @@ class Numbers:
         numbering = Numbering.of(sequence)
         if not self.is_kept(sequence, transaction):
             return numbering.state_in(transaction.get(counter_key(sequence.counter)))
-        request = ReadState(sequence.counter, numbering)
+        read = partial(self._ask_state, ReadState(sequence.counter, numbering))
+        if (scopes := transaction.notes.scopes) is not None and scopes.side_effects is not None:
+            read = partial(scopes.side_effects.read, sequence.counter, read)
         if self._tape is None:
-            return self._ask_state(request)
-        return SequenceState(*self._tape.value(f"state {sequence.counter}", lambda: astuple(self._ask_state(request))))
+            return read()
+        return SequenceState(*self._tape.value(f"state {sequence.counter}", lambda: astuple(read())))
 
     def store(self, sequence: Sequence, state: SequenceState | None, transaction: Transaction) -> SequenceState:
         """See `WriteState`. The leader must keep the sequence."""

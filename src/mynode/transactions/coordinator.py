@@ -130,7 +130,7 @@ class _Runs(Struct):
     Attributes:
         savepoint, mark: where the statement began, in the write set and in `HeldLocks`.
         is_first_write: whether its transaction had written nothing before.
-        side_effects: None until a run reaches one, unless the coordinator has them.
+        side_effects: those of its runs, and what sequences have told them.
         busy: the rows that others were found to hold, for NOWAIT and SKIP LOCKED, as of the version `busy_since`.
         count, restarts: how many runs there were, and how many of them found their rows changed.
         recheck: what the next run keeps of the first snapshot.
@@ -141,7 +141,7 @@ class _Runs(Struct):
     savepoint: int
     mark: int
     is_first_write: bool
-    side_effects: SideEffects | None
+    side_effects: SideEffects
     busy: set[bytes] = set()
     busy_since: Version = 0
     count: int = 0
@@ -322,7 +322,8 @@ class Coordinator:
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            result = yield from self._run_until_valid(work, _Runs(savepoint, mark, not writes, self.side_effects))
+            runs = _Runs(savepoint, mark, not writes, self.side_effects or SideEffects())
+            result = yield from self._run_until_valid(work, runs)
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
         except BaseException:
@@ -387,11 +388,11 @@ class Coordinator:
             if self.level is not Level.REPEATABLE_READ:
                 self.move_to(granted)
 
-    def _catch_up(self, runs: _Runs, routines: RoutineLocks, so_far: Transaction) -> SideEffects:
+    def _catch_up(self, runs: _Runs, routines: RoutineLocks, so_far: Transaction) -> None:
         """See `routine_locks.CatchUp`. Raises `_Stopped`, or the errors of `Lock`."""
         written = self.transaction.writes.written_since(runs.savepoint, self._large)
         run = _Run(so_far, routines, (None,), has_failed=True, written=written, is_plain=False)
-        routines.has_waited, is_first = True, routines.side_effects is None
+        routines.has_waited, is_first = True, not routines.has_effect
         needs = routines.with_undone(self._needs_of_run(run, runs))
         granted = in_place(self._acquire(so_far, needs, runs.is_eager or not routines.is_scoped))
         if isinstance(granted, Busy):
@@ -402,10 +403,6 @@ class Coordinator:
         if newest is not None and not self._is_valid(run, needs, newest, runs.restarts):
             raise _Stopped(run, needs, newest)
         routines.unchecked = max(len(needs.locks), len(written)) // _LOCKS_PER_EFFECT
-        runs.side_effects = runs.side_effects or SideEffects()
-        if is_first:
-            runs.side_effects.begin_run()
-        return runs.side_effects
 
     def _after_stop[T](self, work: Callable[[Transaction], T], stopped: _Stopped, runs: _Runs) -> Steps[None]:
         routines = stopped.run.routines
@@ -428,7 +425,8 @@ class Coordinator:
             routines = RoutineLocks(
                 self.locks, self._needs_of_part, self._committed_catalog, catch_up, is_eager=runs.is_eager
             )
-            notes.scopes = routines
+            notes.scopes, routines.side_effects = routines, runs.side_effects
+            runs.side_effects.begin_run()
             answer = _answer(work, statement)
             routines.finish(answer)
             runs.newest = routines.newest or runs.newest

@@ -36,8 +36,8 @@ from mynode.transactions.needed_locks import Needs, shared_tables
 
 type NeedsOf = Callable[[Transaction, Mapping[bytes, bytes | None]], Needs]
 """`needs_of` for a part of a statement, and what it has written."""
-type CatchUp = Callable[[RoutineLocks, Transaction], SideEffects]
-"""Gets the locks that a run needs so far, and validates it. Returns the side effects of its statement."""
+type CatchUp = Callable[[RoutineLocks, Transaction], None]
+"""Gets the locks that a run needs so far, and validates it."""
 
 
 class LocksFirst(Exception):
@@ -55,6 +55,7 @@ class RoutineLocks:
         is_timed: whether a scoped statement has a `lock_timeout`, so that its locks cannot be left to COMMIT.
         newest: the view of the last grant of an eager run.
         has_waited: whether the run itself may have taken locks: it is eager, or has reached a side effect.
+        has_effect: whether it has got past the `CatchUp` of a side effect.
         is_outdated: whether an eager run has found a row changed when it got its lock.
         busy: the rows that an eager run has found locked, and that the next run must skip.
         side_effects: see `Scopes`.
@@ -63,7 +64,7 @@ class RoutineLocks:
 
     __slots__ = (
         "_catalog", "_catch_up", "_catchers", "_locks", "_needs_of", "_outer", "_timeout_ms", "_undone",
-        "busy", "has_waited", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest", "refused",
+        "busy", "has_effect", "has_waited", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest", "refused",
         "side_effects", "unchecked",
     )  # fmt: skip
 
@@ -85,7 +86,7 @@ class RoutineLocks:
         self.side_effects: SideEffects | None = None
         self._undone: Transaction | None = None
         self.is_eager = self.is_scoped = self.is_timed = self.has_waited = is_eager
-        self.is_outdated = False
+        self.has_effect = self.is_outdated = False
         self.newest: ReadView | None = None
         self.busy: list[bytes] = []
         self.refused: list[bytes] = []
@@ -177,13 +178,14 @@ class RoutineLocks:
 
     def once[T](self, transaction: Transaction, subject: Hashable, arguments: object, perform: Callable[[], T]) -> T:
         """See `Scopes.once`."""
-        if self._catch_up is None:  # A cursor has outlived its run.
+        if self._catch_up is None or (effects := self.side_effects) is None:  # A cursor has outlived its run.
             return perform()
-        if self.side_effects is None or not self.unchecked:
-            self.side_effects = self._catch_up(self, self._so_far(transaction))
+        if not self.unchecked:
+            self._catch_up(self, self._so_far(transaction))
+            self.has_effect = True
         else:
             self.unchecked -= 1
-        return self.side_effects.once(subject, arguments, perform)
+        return effects.once(subject, arguments, perform)
 
     def _so_far(self, transaction: Transaction) -> Transaction:
         """The run, with the reads and the notes of all its open blocks."""
