@@ -91,6 +91,7 @@ class Link:
         self._stream = stream
         self._address = address
         self._probe = probe
+        self._release: str | None = None
         self._options = options
         self._on_members = on_members
         self._direct = direct = stream.direct
@@ -117,6 +118,12 @@ class Link:
             with trio.move_on_after(self._options.connect_timeout):
                 await self._greeted.wait()
         return self._failure is None and self.pong is not None
+
+    async def release(self) -> str:
+        """The version of the node's program. The first call asks for it, and raises the errors of the probe."""
+        if self._release is None:
+            self._release = (await self._probe()).version
+        return self._release
 
     def follow(self, session_id: SessionId, follower: Follower) -> None:
         """Add a follower to this open relay."""

@@ -100,7 +100,7 @@ async def _serve_proxy(plan: ClusterPlan, address: Address, listening: trio.Even
     """In the launcher's process, which has most of its code already."""
     configure_logging("warning", "console")
     ca = {name: value for name, value in os.environ.items() if name == "MYNODE_CA"}
-    config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)}, names_strangers=True)
+    config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)})
     async with open_bridge(), trio.open_nursery() as nursery:
         await nursery.start(run_proxy, config)
         listening.set()

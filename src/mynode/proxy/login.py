@@ -5,15 +5,25 @@ from __future__ import annotations
 from collections import deque
 from collections.abc import Callable
 from random import Random
+from typing import Final
 
 import trio
 
+from mynode.actors.plumbing.logins import Caller
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NoQuorumError
 from mynode.base.invariant import unreachable
 from mynode.client.backoff import Backoff
 from mynode.client.link import Attention, Link
 from mynode.client.nodes import Node, NodeSet
 from mynode.session.relay import LoggedIn, LogIn, RelayReply, StrangerLogsIn
+
+_LAST_RELEASE: Final = "0.5."
+"""Its nodes cannot read `StrangerLogsIn`, and make no difference between the users of a machine."""
+
+
+def is_a_stranger(caller: Caller) -> bool:
+    """Whether a client must not share the trust that nodes have in the proxy's own user."""
+    return caller.ends is not None and not (caller.is_here and caller.is_own_user())
 
 
 class RelayedLogin:
@@ -30,7 +40,7 @@ class RelayedLogin:
     def __init__(
         self, nodes: NodeSet, user: str, *, random: Random, rank: Callable[[Node], float], is_stranger: bool = False
     ) -> None:
-        self._first_step = StrangerLogsIn if is_stranger else LogIn
+        self._is_stranger = is_stranger
         self._nodes, self._user, self._random, self._rank = nodes, user, random, rank
         self._id = b""
         self._link: Link | None = None
@@ -48,8 +58,8 @@ class RelayedLogin:
                     await trio.sleep(backoff.next_s())
                 tried.add(node.index)
                 try:
-                    await self._begin_at(node)
-                    return not (await self._ask(self._user, self._first_step)).ticket
+                    first_step = await self._begin_at(node)
+                    return not (await self._ask(self._user, first_step)).ticket
                 except MyNodeError as error:
                     if not error.retryable:
                         raise
@@ -77,12 +87,16 @@ class RelayedLogin:
         self._link = None
         self._answers.clear()
 
-    async def _begin_at(self, node: Node) -> None:
+    async def _begin_at(self, node: Node) -> type[LogIn]:
+        """Returns the first step for this node."""
         self.close()
-        if not await (link := await node.link()).is_relay():
+        link = await node.link()
+        names_stranger = self._is_stranger and not (await link.release()).startswith(_LAST_RELEASE)
+        if not await link.is_relay():
             raise ConnectionFailedError(f"{node.transport.address} does not answer")
         self._link, self._id = link, self._random.randbytes(16)
         link.follow(self._id, self)
+        return StrangerLogsIn if names_stranger else LogIn
 
     async def _ask(self, text: str, step: type[LogIn] = LogIn) -> LoggedIn:
         (self._link or unreachable("the login has begun")).post(step(self._id, text))

@@ -46,7 +46,6 @@ class ProxyConfig:
         clusters: by the name of a database; the empty name stands for all others.
         certificates: what its clients see.
         remembered: given if a token has named the cluster for all other databases.
-        names_strangers: tell the nodes which clients are other users of this machine, so that these need a password.
     """
 
     listen: Address
@@ -56,7 +55,6 @@ class ProxyConfig:
     certificates: Certificates | None = None
     allows_plain: bool = True
     remembered: Remembered | None = None
-    names_strangers: bool = False
 
     @classmethod
     def of(
@@ -133,7 +131,6 @@ async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] =
             max_clients=connections_per_protocol(),
             dispatcher=current_dispatcher(),
         ) as proxy:
-            proxy.names_strangers = config.names_strangers
             http = partial(serve_request, respond=partial(respond, proxy))
             port = Port(None, proxy, http, config.certificates, allows_plain=config.allows_plain)
             async with trio.open_nursery() as connections:

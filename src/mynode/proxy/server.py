@@ -27,7 +27,7 @@ from mynode.postgres.requests import CancelKey, RequestReader, StartUp
 from mynode.postgres.server import ProtocolServer, Serve, replicates, start_settings, user_of
 from mynode.postgres.switchboard import Switchboard
 from mynode.proxy.connection import ProxyConnection
-from mynode.proxy.login import RelayedLogin
+from mynode.proxy.login import RelayedLogin, is_a_stranger
 from mynode.proxy.passing import PassedConnections
 from mynode.proxy.upstream import Route, Upstream
 from mynode.session.api import StatementRequest
@@ -57,7 +57,6 @@ class Proxy(ProtocolServer):
     Attributes:
         upstreams: by the name of a database; the empty name stands for all others.
         counters: those of all sessions.
-        names_strangers: see `ProxyConfig`.
     """
 
     def __init__(
@@ -84,7 +83,6 @@ class Proxy(ProtocolServer):
         )
         self.upstreams, self.counters = upstreams, counters
         self._route, self._passed = route, passed
-        self.names_strangers = False
         self._opening_timeout_s += max(each.nodes.options.patience for each in upstreams.values())
 
     @override
@@ -96,7 +94,7 @@ class Proxy(ProtocolServer):
                 f'database "{database}" does not exist', hint="The proxy has no cluster for it."
             )
         rank = upstream.ranks[self._route_of(start)]
-        is_stranger = self.names_strangers and not stream.caller.is_own_user()
+        is_stranger = is_a_stranger(stream.caller)
         if replicates(start.parameters):
             if self._passed is None:
                 raise FeatureNotSupportedError("this proxy does not pass replication connections on")

@@ -42,7 +42,7 @@ class LogIn(Frozen, tag=11):
 
 
 class StrangerLogsIn(LogIn, tag=20):
-    """The first step for another user of the machine. Only the proxy of `mynode cluster` sends it, to its own nodes."""
+    """The first step for a client that is neither root nor the proxy's user on its machine. 0.5.0 cannot read it."""
 
 
 class Leave(Frozen, tag=12):
