@@ -68,8 +68,10 @@ SELECT a FROM crated WHERE a > '{1,2,3}' ORDER BY a DESC LIMIT 5
 CREATE TABLE parted (a int[]) PARTITION BY RANGE (a)
 CREATE TABLE low PARTITION OF parted FOR VALUES FROM (MINVALUE) TO ('{2}')
 CREATE TABLE high PARTITION OF parted FOR VALUES FROM ('{2}') TO (MAXVALUE)
-INSERT INTO parted SELECT a FROM shape
+INSERT INTO parted SELECT a FROM shape WHERE array_ndims(a) IS NULL OR array_ndims(a) = 1 OR a >= '{2}'
+SELECT count(*) FROM low
+--> [6]
 SELECT count(*) FROM parted WHERE a < '{2}'
---> [16]
+--> [6]
 SELECT string_agg(a::text, ' ') FROM (SELECT a FROM parted ORDER BY a) AS s
---> [{} {{0,9},{9,9}} [0:0]={1} {1} [2:2]={1} [0:0][1:1]={{1}} {{1}} [1:1][2:2]={{1}} {{{1}}} {1,2} {{1,2}} {{1},{2}} {1,2,3,4} {{1,2},{3,4}} {{1},{5}} {{1,NULL}} {2} {NULL} {{NULL}}]
+--> [{} [0:0]={1} {1} [2:2]={1} {1,2} {1,2,3,4} {2} {NULL} {{NULL}}]

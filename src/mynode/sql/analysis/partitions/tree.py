@@ -16,12 +16,12 @@ from dataclasses import replace
 from functools import cached_property
 from itertools import count, cycle
 from operator import itemgetter
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.errors import ErrorSubject
 from mynode.base.invariant import unreachable
 from mynode.base.pausing import with_pauses
-from mynode.base.sql_errors import CheckViolationError
+from mynode.base.sql_errors import CheckViolationError, FeatureNotSupportedError
 from mynode.mvcc.transaction import Transaction
 from mynode.relation.catalog import Catalog
 from mynode.relation.computed import index_expressions
@@ -43,6 +43,7 @@ from mynode.sql.catalog.names import current_catalog
 from mynode.sql.plan.expressions import Call, ColumnValue, Constant, PlanColumn
 from mynode.sql.syntax import ast
 from mynode.values.citext import Collated
+from mynode.values.compare import OrderKey, order_key_for
 from mynode.values.key_codec import encode_value, encode_values
 from mynode.values.rules import COLLATIONS, FUNCTIONS, RANGE_BOUNDS, differing, own_rules
 from mynode.values.text import parse_text
@@ -51,6 +52,8 @@ lazy from mynode.sql.analysis.collations import orders as collation_orders
 
 Span: TypeAlias = tuple[bytes, bytes]
 """The encoded keys with low <= key < high."""
+_ABOVE_ALL: Final = (3,)
+"""Greater than each `order_key`."""
 
 
 class Node:
@@ -172,11 +175,18 @@ class Node:
         ]
         return found if any(found) else ()
 
+    def _collated(self, key: Sequence[Value]) -> list[Value]:
+        pairs = zip(key, self.sort_functions, strict=False)
+        return [value if value is None or each is None else each.implementation(value) for value, each in pairs]
+
+    def _in_sql_order(self, key: Row) -> list[OrderKey]:
+        pairs = zip(self._collated(key) if self.sort_functions else key, self.key_types, strict=False)
+        return [order_key_for(type_)(value) for value, type_ in pairs]
+
     def encoded(self, key: Sequence[Value]) -> bytes:
         """A key or its first values. A label of an enumerated type counts as its number."""
         if self.sort_functions:
-            pairs = zip(key, self.sort_functions, strict=False)
-            key = [value if value is None or each is None else each.implementation(value) for value, each in pairs]
+            key = self._collated(key)
         if len(key) == 1 and not self.key_types[0].labels:
             return encode_value(key[0])
         return b"".join(
@@ -217,6 +227,17 @@ class Node:
 
         half = len(values) // 2
         return [(end(partition.kinds[:half], values[:half]), end(partition.kinds[half:], values[half:]))]
+
+    @cached_property
+    def _range_in_sql_order(self) -> tuple[list[OrderKey], list[OrderKey]]:
+        parent, partition, values = self.parent or self, self.table.partition or unreachable("a partition"), self.bound
+
+        def end(kinds: str, given: Row) -> list[OrderKey]:
+            start = parent._in_sql_order(given[: kinds.count(Partition.VALUE)])
+            return [*start, _ABOVE_ALL] if Partition.MAXVALUE in kinds else start
+
+        half = len(values) // 2
+        return end(partition.kinds[:half], values[:half]), end(partition.kinds[half:], values[half:])
 
     @property
     def _order(self) -> Sequence[Span] | tuple[int, ...]:
@@ -260,20 +281,44 @@ class Node:
             return next(filter(None, found), None)
         return self._child_at(self.encoded(key)) if strategy == "list" or None not in key else self.default
 
+    @cached_property
+    def _has_array_ranges(self) -> bool:
+        return self.partitioning.strategy == "range" and any(each.base.element for each in self.key_types)
+
+    def child_for_new(self, key: Row) -> Node | None:
+        """`child_for` a row that is written. Raises `FeatureNotSupportedError` if `<` would choose another partition.
+
+        Rows are placed by their encoded keys, which sort arrays by their sub-arrays, and labels in them as texts.
+        """
+        child = self.child_for(key)
+        if not self._has_array_ranges or None in key:
+            return child
+        wanted = self._in_sql_order(key)
+
+        def fits(node: Node) -> bool:
+            return not node.is_default and node._range_in_sql_order[0] <= wanted < node._range_in_sql_order[1]
+
+        if any(map(fits, with_pauses(self._children))) if child is None or child.is_default else not fits(child):
+            raise FeatureNotSupportedError(
+                f'cannot place this row in a range partition of relation "{self.table.name}"',
+                detail="Range partitions have limited support for arrays of enums or of several dimensions.",
+            )
+        return child
+
     def _child_at(self, encoded: bytes) -> Node | None:
         lows, segments = self._segments
         ordinal = bisect_right(lows, encoded) - 1
         return segments[ordinal][2] if ordinal >= 0 and encoded < segments[ordinal][1] else self.default
 
-    def descend(self, row: Row) -> tuple[Node, Row]:
+    def descend(self, row: Row, *, is_new: bool = False) -> tuple[Node, Row]:
         """The lowest table for the row, and the row as this table has it. If it is not a leaf, no partition fits."""
-        node = self
-        while not node.is_leaf and (child := node.child_for(node.key_of(row))) is not None:
+        node, child_for = self, Node.child_for_new if is_new else Node.child_for
+        while not node.is_leaf and (child := child_for(node, node.key_of(row))) is not None:
             node, row = child, child._from_parent(row)
         return node, row
 
     def divide(self, rows: Sequence[Row]) -> Iterator[tuple[Node, list[int], list[Row]]]:
-        """Like `descend` for each row: the lowest tables, each with the ordinals of its rows and with these rows."""
+        """Like `descend` for new rows: the lowest tables, each with the ordinals of its rows and with these rows."""
         groups: defaultdict[Node | None, list[int]] = defaultdict(list)
         for at, child in enumerate(self._children_for(list(map(self.key_of, with_pauses(rows))))):
             groups[child].append(at)
@@ -286,18 +331,20 @@ class Node:
                 yield from ((node, [ordinals[at] for at in places], some) for node, places, some in child.divide(own))
 
     def _children_for(self, keys: list[Row]) -> Iterable[Node | None]:
-        """`child_for` for each key. Keys of one plain value are encoded together."""
+        """`child_for_new` for each key. Keys of one plain value are encoded together."""
+        if self._has_array_ranges:
+            return map(self.child_for_new, with_pauses(keys))
         is_plain = len(self.key_types) == 1 and not (self.key_types[0].labels or self.sort_functions)
         if self.partitioning.strategy == "hash" or not is_plain or None in (values := [value for (value,) in keys]):
             return map(self.child_for, with_pauses(keys))
         return map(self._child_at, encode_values(values))
 
     def contains(self, row: Row) -> bool:
-        """Whether the row is within the bounds of this table and of those above it."""
+        """Whether the row is within the bounds of this table and of those above it. See `child_for_new` for errors."""
         node = self
         while node.parent is not None:
             row = node._to_parent(row)
-            if node.parent.child_for(node.parent.key_of(row)) is not node:
+            if node.parent.child_for_new(node.parent.key_of(row)) is not node:
                 return False
             node = node.parent
         return True

@@ -22,6 +22,7 @@ from mynode.sql.runtime.context import ExecutionContext
 from mynode.sql.syntax import ast
 from mynode.sql.system.deparse.key_text import shown_keys
 from mynode.sql.system.deparse.partition_text import BOUND_KINDS, BOUND_WORDS
+from mynode.values.arrays import dimensions
 from mynode.values.types import Row, Value
 
 
@@ -64,6 +65,8 @@ def _end(nodes: Sequence[ast.Expression], word: str, parent: Node, context: Exec
         values.append(_value(node, parent, ordinal, context) if kind == Partition.VALUE else None)
         if kind == Partition.VALUE and values[-1] is None:
             raise InvalidObjectDefinitionError("cannot specify NULL in range bound")
+        if isinstance(array := values[-1], tuple) and len(dimensions(array)) > 1:
+            raise FeatureNotSupportedError("a range bound cannot have several dimensions", position=node.position)
     return kinds, tuple(values)
 
 

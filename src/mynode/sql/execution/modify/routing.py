@@ -105,7 +105,7 @@ class Router:
     def route(self, row: Row) -> tuple[Leaf, Row]:
         """The partition for a new row, and the row with its columns. Raises `CheckViolationError` if there is none."""
         self._root.check_bounds(row)
-        node, own = self._root.descend(row)
+        node, own = self._root.descend(row, is_new=True)
         if not node.is_leaf:
             names = ", ".join(shown_keys(node.table, node.key_index.columns, pretty=True))
             values = ", ".join("null" if value is None else format_text(value) for value in node.key_of(own))
