@@ -51,7 +51,7 @@ async def test_a_write_keeps_all_else_that_it_did_to_the_session(nursery, autoju
     async with proxied(nursery, *SCHEMA, nodes=1) as it:
         a, b = await it.connect(), await it.connect()
         await a("SET lock_timeout = 5", "SELECT pg_advisory_lock(1), pg_advisory_lock(1)")
-        await b("ALTER DATABASE mynode SET app.stored = 'read'")
+        await b("ALTER DATABASE mynode SET app.stored = 'read'", "GRANT USAGE ON SEQUENCE t_id_seq TO ada")
         work = """DO $$ BEGIN INSERT INTO t (n) VALUES (1); PERFORM pg_advisory_unlock(1), pg_reload_conf();
             RESET lock_timeout; SET LOCAL app.local = 'gone'; SET ROLE ada; END $$"""
         assert await unanswered(it, a, work) == []
