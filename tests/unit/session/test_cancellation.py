@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from functools import cache
 
+import numpy  # noqa: F401 - A node imports it at its start, so no statement does.
 import pytest
 
 from mynode.base.errors import QueryCanceledError
