@@ -35,6 +35,7 @@ from mynode.config import automatic_workers, read_memory
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_members
+lazy from mynode.base.process.memory import process_memory
 lazy from mynode.cluster.admin.leader import ask_leader
 lazy from mynode.cluster.admin.members import change_members, wait_for_replica
 lazy from mynode.observability.logging import configure_logging
@@ -102,7 +103,7 @@ async def _serve_proxy(plan: ClusterPlan, address: Address, listening: trio.Even
     ca = {name: value for name, value in os.environ.items() if name == "MYNODE_CA"}
     config = ProxyConfig(address, {"": parse_target(",".join(map(str, plan.addresses)), ca)})
     async with open_bridge(), trio.open_nursery() as nursery:
-        await nursery.start(run_proxy, config)
+        await nursery.start(partial(run_proxy, config, memory=process_memory()))
         listening.set()
 
 

@@ -63,6 +63,8 @@ from mynode.values.output import Encode
 from mynode.values.sizes import has_long_value
 
 AHEAD_AT_MOST: Final = 256
+_ROW_BYTES: Final = 48
+"""What an encoded row takes in memory, besides its content."""
 _ALL_SENT = Completion("SELECT 0", 0)
 _Ahead: TypeAlias = "list[tuple[Portal, bytearray]]"
 
@@ -76,6 +78,7 @@ class Portal(Struct):
         tells_columns: whether the columns must be sent with the first reply, because `Describe` asked for them.
         is_open: whether this is a cursor in the session's transaction that still has rows.
         rows: the encoded rows after the limit of the last Execute.
+        row_bytes: their approximate size in memory.
         completion: how the statement ended, after it has run.
         encoders: one for each column.
         number: how many portals were bound before it.
@@ -93,6 +96,7 @@ class Portal(Struct):
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
     number: int = -1
+    row_bytes: int = 0
 
     def has_run(self, completion: Completion, columns: Sequence[ColumnInfo]) -> None:
         """Its whole result has been sent, in a round."""
@@ -231,7 +235,8 @@ class Portals:
         else:
             sent = 0
             while portal.rows and (not max_rows or sent < max_rows):
-                self._exchange.replies += portal.rows.popleft()
+                self._exchange.replies += (row := portal.rows.popleft())
+                portal.row_bytes -= len(row) + _ROW_BYTES
                 sent += 1
             if portal.completion is _ALL_SENT:
                 portal.completion = Completion(f"SELECT {sent}", sent)
@@ -300,17 +305,20 @@ class Portals:
             is_long = room > 0 and has_long_value(reply.rows)
             try:
                 short = replace(reply, rows=()) if is_long else reply
-                first, *others = self._encoded(portal, short, room, is_simple=is_simple)
-                self._exchange.replies += first
+                others = self._encoded(portal, short, room, is_simple=is_simple)
+                self._exchange.replies += others.pop(0)  # A name would keep this copy while the client does not read.
                 if is_long:
-                    values = encoded(portal.encoders, reply.rows[0])
-                    await send_long(self._exchange, b"D", partial(with_lengths, values))
+                    await send_long(
+                        self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, reply.rows[0]))
+                    )
             except MyNodeError as error:
                 self._session.check_unsent(reply, error)
                 raise
             sent += min(room, len(reply.rows))
-            portal.rows += others
-            waiting_bytes += sum(map(len, others))
+            if others:
+                portal.rows += others
+                waiting_bytes += sum(map(len, others))
+                portal.row_bytes = waiting_bytes + _ROW_BYTES * len(portal.rows)
             if reply.completion is not None:
                 portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
                 if not portal.is_open:

@@ -32,7 +32,7 @@ from mynode.session.api import (
 )
 from mynode.session.relay import Context, LoggedIn, NamesUpdate, Prepared
 from mynode.session.signals import Signal, lost, size_of
-from mynode.values.sizes import estimated_bytes
+from mynode.values.sizes import measured_bytes
 
 _FEW_RECORDS: Final = 512
 """Fewer are decoded, because `postgres.stored_rows` takes long to start."""
@@ -94,7 +94,9 @@ class ProxyConnection:
         self.diversion: Diversion | None = None
         self._others, self._kept = others, kept
         self._replies: deque[StatementReply] = deque()
-        self._reply_bytes = 0
+        self._sizes: deque[int] = deque()
+        self._taken_bytes = 0
+        self._has_taken_part = False
         self._long_sql: dict[int, int] = {}
         """The lengths of the long statements that have no final reply, by their sequence numbers."""
         self._reader = trio.lowlevel.ParkingLot()
@@ -106,10 +108,16 @@ class ProxyConnection:
         self._statements: dict[str, Statement | None] = {}
         """Those from which `_names` was made."""
 
-    @property
-    def waiting_bytes(self) -> int:
-        """About how much memory its unanswered statements, and its untaken replies and notifications need."""
-        return sum(self._long_sql.values()) + self._reply_bytes + self._signal_bytes
+    def waiting_bytes(self, *, is_sending: bool) -> int:
+        """About how much memory its unanswered statements, and the rows and notifications for its client need.
+
+        A reply stays in memory after it was taken: a part until the next reply is taken, and a final reply while the
+        proxy `is_sending` to the client.
+        """
+        size_bytes = sum(self._long_sql.values()) + sum(self._sizes) + self._signal_bytes
+        if isinstance(names := self.client.names, Names):
+            size_bytes += sum([each.row_bytes for each in names.portals.values()])
+        return size_bytes + (self._taken_bytes if is_sending or self._has_taken_part else 0)
 
     # --- for `mynode.postgres` ----------------------------------------------------------------------------------------
 
@@ -150,18 +158,22 @@ class ProxyConnection:
             await self._reader.park()
         if not self._replies:
             return []
+        self._taken_bytes = 0
         reply = self._next_reply()
         while self._replies and not reply.is_final and type(rows := reply.rows) is StoredRows:
             if type(more := self._replies[0].rows) is not StoredRows:
                 break
             rows = StoredRows([*rows.records, *more.records], rows.slots, decode_records)
             reply = replace(self._next_reply(), columns=reply.columns, rows=rows)
-        return [_ready_to_encode(reply)]
+        if (ready := _ready_to_encode(reply)) is not reply:
+            self._taken_bytes = _size_of(ready)
+        self._has_taken_part = not reply.is_final
+        return [ready]
 
     def _next_reply(self) -> StatementReply:
         if not (reply := self._replies.popleft()).is_final:
             self.session.took_part()
-        self._reply_bytes -= _size_of(reply)
+        self._taken_bytes += self._sizes.popleft()
         return reply
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
@@ -173,7 +185,8 @@ class ProxyConnection:
         """See `ClientConnection`. Its memory is free at once, although it forms a cycle with its session."""
         self._end_session()
         self._replies.clear()
-        self._signals, self._signal_bytes, self._reply_bytes = [], 0, 0
+        self._sizes.clear()
+        self._signals, self._signal_bytes, self._taken_bytes = [], 0, 0
 
     def _end_session(self) -> None:
         self._others.pop(self, None)
@@ -211,13 +224,13 @@ class ProxyConnection:
             reply = replace(reply, reported=self._reported)
         if self._long_sql and reply.is_final:
             self._long_sql.pop(reply.sequence, None)
-        size_bytes = _size_of(reply)
         if (diversion := self.diversion) is not None and reply.transaction is not None:
+            self._taken_bytes = size_bytes = _size_of(reply)
             diversion.inbox.post([(diversion.line, _ready_to_encode(reply))])
         else:
             self._end_diversion()
             self._replies.append(reply)
-            self._reply_bytes += size_bytes
+            self._sizes.append(size_bytes := _size_of(reply))
             self._reader.unpark()
         self._kept.note_transit(size_bytes)
 
@@ -261,9 +274,7 @@ class ProxyConnection:
 
 def _size_of(reply: StatementReply) -> int:
     rows = reply.rows
-    return (
-        sum(map(len, rows.records)) + _RECORD_BYTES * len(rows) if type(rows) is StoredRows else estimated_bytes(rows)
-    )
+    return sum(map(len, rows.records)) + _RECORD_BYTES * len(rows) if type(rows) is StoredRows else measured_bytes(rows)
 
 
 def _ready_to_encode(reply: StatementReply) -> StatementReply:

@@ -17,12 +17,14 @@ import trio
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.log import Log
+from mynode.base.process.memory import ProcessMemory, process_memory
 from mynode.base.process.open_files import allow_many_files, connections_per_protocol
 from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.listener.http import serve_request
 from mynode.listener.port import Port, listen
 from mynode.observability.logging import configure_logging
+from mynode.proxy.freed_memory import return_freed_memory
 from mynode.proxy.monitoring import respond
 from mynode.proxy.passing import PassedConnections
 from mynode.proxy.remembered import Remembered
@@ -107,10 +109,18 @@ class ProxyConfig:
         return cls(address, targets, Route(route), patience_s, certificates, cert is None or insecure, remembered)
 
 
-async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] = trio.TASK_STATUS_IGNORED) -> None:
+async def run_proxy(
+    config: ProxyConfig,
+    task_status: trio.TaskStatus[Address] = trio.TASK_STATUS_IGNORED,
+    *,
+    memory: ProcessMemory | None = None,
+) -> None:
     """Serve until cancelled; then answer the running statements. `task_status` gets the bound address.
 
     Use it inside `open_bridge`. Raises the errors of `listener.port.listen`.
+
+    Args:
+        memory: that of the process, if the proxy has it to itself.
     """
 
     def transport(access: Access, address: str) -> GrpcTransport:
@@ -138,6 +148,8 @@ async def run_proxy(config: ProxyConfig, task_status: trio.TaskStatus[Address] =
                     accepting.start_soon(
                         partial(trio.serve_listeners, port.serve, listeners, handler_nursery=connections)
                     )
+                    if memory is not None:
+                        accepting.start_soon(return_freed_memory, memory, proxy.kept.used_bytes)
                     if config.remembered is not None:
                         accepting.start_soon(config.remembered.follow, lambda: proxy.upstreams[""].nodes.members)
                     task_status.started(stop := trio.Event())
@@ -182,7 +194,7 @@ async def _run_until_stopped(config: ProxyConfig, follow_stdin: bool) -> None:
 
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
         async with open_bridge(), trio.open_nursery() as nursery:
-            await nursery.start(run_proxy, config)
+            await nursery.start(partial(run_proxy, config, memory=process_memory()))
             if follow_stdin:
                 nursery.start_soon(wait_for_end_of_input)
             await anext(signals)

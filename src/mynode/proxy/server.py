@@ -39,7 +39,7 @@ _PROBE_AFTER_S: Final = 0.5
 _PROBE_TIMEOUT_S: Final = 1.5
 """With these, a frozen node is noticed after two and a half seconds at most."""
 _COPIES_WHILE_SENDING: Final = 3
-"""The rows, their encoding, and the rest of that which the socket has not taken."""
+"""The bytes that the socket has not taken, and the buffer that they came from, which is twice as long on average."""
 
 
 class _Submitter:
@@ -110,7 +110,8 @@ class Proxy(ProtocolServer):
         )
 
         def transit_bytes() -> int:
-            return connection.waiting_bytes + _COPIES_WHILE_SENDING * stream.sending_bytes
+            unsent_bytes = stream.sending_bytes
+            return connection.waiting_bytes(is_sending=unsent_bytes > 0) + _COPIES_WHILE_SENDING * unsent_bytes
 
         return partial(self._serve_admitted, stream, reader, start, connection, login.result.user, None, transit_bytes)
 

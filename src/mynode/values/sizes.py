@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 from decimal import Decimal
+from types import NoneType
 from typing import Any, Final
 
 from msgspec.msgpack import Ext
@@ -46,6 +47,34 @@ def _values_bytes(rows: Sequence[Row]) -> int:
             if type(value) in _OF_ANY_SIZE:
                 size += value.__sizeof__() if type(value) is str else value_bytes(value)
     return size
+
+
+def measured_bytes(rows: Sequence[Row]) -> int:
+    """Like `estimated_bytes`, but it looks at every value and element, so uneven sizes cannot mislead it."""
+    if not rows:
+        return 0
+    more = _mixed_bytes(rows[0]) if len(rows) == 1 else sum(map(_column_bytes, zip(*rows, strict=False)))
+    return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more
+
+
+def _column_bytes(values: Sequence[Any]) -> int:
+    """Like `_mixed_bytes`, but faster for many values of one type."""
+    if (kinds := set(map(type, values))).isdisjoint(_OF_ANY_SIZE):
+        return 0
+    return sum(map(str.__sizeof__, filter(None, values))) if kinds <= {str, NoneType} else _mixed_bytes(values)
+
+
+def _mixed_bytes(values: Sequence[Any]) -> int:
+    size = 0
+    for value in values:
+        if type(value) in _OF_ANY_SIZE:
+            size += value.__sizeof__() if type(value) is str else _whole_bytes(value)
+    return size
+
+
+def _whole_bytes(value: Any) -> int:
+    parts = value.values if isinstance(value, Record) else value
+    return _VALUE_BYTES * len(parts) + _column_bytes(parts) if isinstance(parts, (tuple, list)) else value_bytes(value)
 
 
 def value_bytes(value: Any) -> int:
