@@ -3,6 +3,7 @@
 import json
 import os
 import signal
+import socket
 import ssl
 import subprocess
 import sys
@@ -14,6 +15,7 @@ from urllib.request import Request, urlopen
 import psycopg
 import pytest
 
+from mynode.node.workers.forking import ForkedWorker
 from mynode.verification.workloads.holders import HOLDERS
 from tests.cluster.test_machines import PASSWORD, Site, until
 from tests.support.examples import SEED
@@ -92,6 +94,37 @@ def test_workers_serve_tls_and_the_proxy_through_new_secrets_and_their_own_death
     os.kill(pids[0], signal.SIGSTOP)
     site.kill("a")
     until(lambda: not any(map(is_running, pids)))
+
+
+def test_the_proxys_sessions_leave_stopped_workers_and_direct_ones_wait(site):
+    site.start("proxy", "proxy", "--join", site.read("a/proxy-token"))
+    direct, proxied = in_worker(site, "a"), in_worker(site, "proxy")
+    direct.execute("CREATE TABLE t (id int PRIMARY KEY, n int); INSERT INTO t VALUES (1, 0), (2, 0)")
+    direct.execute("BEGIN; UPDATE t SET n = 1 WHERE id = 1")
+    proxied.execute("BEGIN; UPDATE t SET n = 2 WHERE id = 2")
+    pids = [each["pid"] for each in workers(site)]
+
+    for pid in pids:
+        os.kill(pid, signal.SIGSTOP)
+    proxied.execute("UPDATE t SET n = n + 10 WHERE id = 2; COMMIT")
+
+    assert all(map(is_running, pids))
+    for pid in pids:
+        os.kill(pid, signal.SIGCONT)
+    direct.execute("COMMIT")
+    assert direct.execute("SELECT n FROM t ORDER BY id").fetchall() == [(1,), (12,)]
+
+
+def test_only_a_stopped_or_sleeping_process_has_not_worked():
+    with subprocess.Popen(["sh", "-c", "read line; while :; do :; done"], stdin=subprocess.PIPE) as process:
+        worker = ForkedWorker(*socket.socketpair(), process.kill)
+        with closing(worker):
+            until(lambda: not worker.has_worked(process.pid))
+            process.stdin.close()
+            until(lambda: worker.has_worked(process.pid))
+            assert all(worker.has_worked(process.pid) for _ in range(100))
+            process.send_signal(signal.SIGSTOP)
+            until(lambda: not worker.has_worked(process.pid))
 
 
 def test_sigterm_to_all_processes_drains_the_workers(site):

@@ -415,6 +415,69 @@ async def test_the_proxys_sessions_move_from_a_dead_worker(autojump_clock):
         assert await it.c("SELECT n, pg_try_advisory_lock(1) FROM t WHERE id = 1") == [("6", "f")]
 
 
+async def test_the_proxys_sessions_move_from_frozen_workers(autojump_clock):
+    async with site() as it, it.proxy() as proxy:
+        client = await proxy.connect()
+        await client("SELECT pg_advisory_lock(1)", "BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
+        await it.a("BEGIN", "UPDATE t SET n = 7 WHERE id = 2")
+        for number in (1, 2):
+            it.task(number).is_running.value = False
+        with trio.fail_after(2.5):
+            assert await client("UPDATE t SET n = n + 1 WHERE id = 1", "COMMIT") == []
+        assert await it.c("SELECT id FROM t FOR UPDATE SKIP LOCKED") == ["1"]
+        for number in (1, 2):
+            it.task(number).is_running.value = True
+        assert await it.a("COMMIT", "SELECT n FROM t ORDER BY id") == ["6", "7"]
+        await trio.sleep(1)
+        assert sorted([it.process_of(await proxy.connect()) for _ in range(2)]) == [1, 2]
+        assert await client("SELECT pg_advisory_unlock(1)") == ["t"]
+        assert not it.node.pool.restarts
+
+
+@pytest.mark.parametrize(
+    "late",
+    [
+        ("SELECT 1", "UPDATE t SET n = n + 1 WHERE id = 1"),
+        ("SELECT 1", "UPDATE t SET n = n + 1 WHERE id IN (SELECT min(id) FROM t)"),
+        ("BEGIN; UPDATE t SET n = n + 1 WHERE id = 1", "COMMIT"),
+        ("UPDATE t SET n = n + 1 WHERE id = 1", "SELECT pg_advisory_lock(2), pg_advisory_unlock(2)"),
+    ],
+)
+async def test_a_worker_that_thaws_repeats_no_write_and_takes_or_frees_no_lock(autojump_clock, late):
+    await thaw_after(*late)
+
+
+async def thaw_after(before, in_flight):
+    async with site() as it, it.proxy() as proxy:
+        client, free = await proxy.connect(), "SELECT pg_try_advisory_xact_lock(1), pg_try_advisory_xact_lock(2)"
+        await client("SELECT pg_advisory_lock(1)", before)
+        (frozen := it.task(it.process_of(client))).is_running.value = False
+        assert isinstance(await client(in_flight), list)
+        await client("BEGIN", "UPDATE t SET n = 9 WHERE id = 2")
+        assert not frozen.ended.is_set()
+        frozen.is_running.value = True
+        await trio.sleep(8)
+        assert client.pid not in frozen.worker.sql.registry.backends.by_pid
+        frozen.kill()
+        await trio.sleep(8)
+        assert await it.c(free) == [("f", "t")]
+        assert await it.c("SELECT id FROM t FOR UPDATE SKIP LOCKED") == ["1"]
+        assert await client("COMMIT", "SELECT n FROM t ORDER BY id") == ["1", "9"]
+
+
+async def test_a_busy_worker_keeps_its_sessions(autojump_clock):
+    async with site() as it, it.proxy() as proxy:
+        client = await proxy.connect()
+        await client("BEGIN", "UPDATE t SET n = 5 WHERE id = 1")
+        busy = it.task(number := it.process_of(client))
+        busy.is_busy, busy.is_running.value = True, False
+        waiting = await client.waits("SELECT n FROM t WHERE id = 1")
+        await trio.sleep(WORKER_HANG_S - 2)
+        busy.is_running.value = True
+        assert (await waiting.result(), it.process_of(client)) == (["5"], number)
+        assert proxy.proxy.upstreams[""].nodes.counters.replayed == 0
+
+
 async def test_a_session_returns_to_the_worker_that_still_has_it(autojump_clock):
     async with site() as it, it.proxy() as proxy:
         client = await proxy.connect()
@@ -489,6 +552,10 @@ BUGS = {
     "a session is placed anew while its worker has it": (
         (Router, "keep_only", "trunk.homes.keys() - sessions", "list(trunk.homes)"),
         test_a_session_returns_to_the_worker_that_still_has_it,
+    ),
+    "a worker that thaws frees the locks of a session that has moved": (
+        (Deputy, "_is_fenced", "pid >= FIRST_ROAMING_PID", "False"),
+        lambda _: thaw_after("SELECT 1", "UPDATE t SET n = n + 1 WHERE id = 1"),
     ),
     "a dead worker keeps its locks": (
         (Deputy, "bury", "sorted(self._lockers)", "()"),

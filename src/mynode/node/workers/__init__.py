@@ -19,7 +19,7 @@ Invariants:
 2. The feed has the read index before Raft's effects leave the core, and each entry before the core shows its view.
 3. A message reaches a worker's actors only after the worker has applied what the core had when it sent the message.
 4. No page of a checkpoint is reused until each worker has released that checkpoint, or is dead.
-5. A roaming session is in at most one process of a node.
+5. A roaming session is in at most one process of a node, apart from workers that are fenced; see `branches`.
 6. A dead worker holds no locks, and no worker outlives its core.
 7. Every request is answered, even when the other process has gone. The core never waits for a silent worker.
 """

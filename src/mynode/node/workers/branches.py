@@ -9,6 +9,8 @@ the bytes on. In the worker, a *branch* is a `Relay` of its own for these sessio
 
 Invariant: all requests of a session go to one process, until that has nothing left of the session. The node's lock
 client knows a session by its process id, so a former self in another process could release the locks of the new one.
+The sessions of a frozen worker cannot wait for that. They move at once, and the core *fences* the worker: it ignores
+the replies and lock messages of their former selves. Late writes are harmless, as they are from a frozen node.
 """
 
 from __future__ import annotations
@@ -39,11 +41,14 @@ class Trunk:
 
     Attributes:
         homes: for each session that the worker may have, its last relay, and the number of its last batch.
+        fenced: the sessions that have moved while the worker was frozen, until it has nothing left of them. Meanwhile
+            it gets no requests.
     """
 
     def __init__(self, link: Link) -> None:
         self.link = link
         self.homes: dict[SessionId, tuple[Fork, int]] = {}
+        self.fenced: set[SessionId] = set()
         self.forks: dict[int, Fork] = {}
         self.batches = 0
 
@@ -59,11 +64,11 @@ class Router:
     def __init__(self, choose: Callable[[], Trunk | None]) -> None:
         self.trunks: dict[SessionId, Trunk] = {}
         self._choose = choose
-        self._numbers = count(1)
+        self.branch_numbers = count(1)
 
     def fork(self, relay: Relay) -> Fork:
         """The `Branches` of a new relay."""
-        return Fork(self, relay, next(self._numbers))
+        return Fork(self, relay)
 
     def place(self, session: SessionId, lobby: Lobby) -> Trunk | None:
         """The worker for a session that is in none."""
@@ -81,21 +86,25 @@ class Router:
                 del trunk.homes[session], self.trunks[session]
 
     def lose(self, trunk: Trunk) -> None:
-        """The worker has died, so its sessions must go on elsewhere."""
+        """The worker is dead or frozen, so its sessions must go on elsewhere."""
         for session, (fork, _) in trunk.homes.items():
             del self.trunks[session]
             fork.add([encode_gone(session)])
-        for fork in trunk.forks.values():
-            del fork.trunks[trunk]
+        trunk.fenced.update(trunk.homes)
+        trunk.homes.clear()
+        for fork in list(trunk.forks.values()):
+            fork.close_branch(trunk)
 
 
 class Fork:
     """The core's end of the branches of one relay. Implements `Branches`."""
 
-    def __init__(self, router: Router, relay: Relay, number: int) -> None:
-        self._router, self._relay, self._number = router, relay, number
-        self.trunks: dict[Trunk, bool] = {}
-        """Those with a branch, and whether it is held."""
+    def __init__(self, router: Router, relay: Relay) -> None:
+        self._router, self._relay = router, relay
+        self._branches: dict[Trunk, int] = {}
+        """Their numbers. None is reused, so that the last replies of a closed branch reach nobody."""
+        self._held: dict[Trunk, int] = {}
+        """Those of the branches that hold their replies back."""
         self._items: list[bytes] = []
         self._untaken_bytes = 0
 
@@ -126,11 +135,12 @@ class Fork:
         return batch if len(parts) == (None in parts) else pack_batch(parts[None])
 
     def _send(self, trunk: Trunk, batch: bytes) -> None:
-        if trunk not in self.trunks:
-            self.trunks[trunk], trunk.forks[self._number] = False, self
-            trunk.link.tell(OpenBranch(self._number, self._relay.caller, self._relay.user, self._relay.user_id))
+        if (number := self._branches.get(trunk)) is None:
+            number = self._branches[trunk] = next(self._router.branch_numbers)
+            trunk.forks[number] = self
+            trunk.link.tell(OpenBranch(number, self._relay.caller, self._relay.user, self._relay.user_id))
         trunk.batches += 1
-        trunk.link.tell(BranchRequests(self._number, batch))
+        trunk.link.tell(BranchRequests(number, batch))
 
     def receive(self, trunk: Trunk, replies: BranchReplies) -> None:
         """Take the replies of a branch."""
@@ -138,8 +148,9 @@ class Fork:
         self.add(replies.items)
         if replies.is_closed:
             self._relay.close()
-        elif self._untaken_bytes > _UNTAKEN_BYTES and not self.trunks[trunk]:
-            self._hold(trunk, is_held=True)
+        elif self._untaken_bytes > _UNTAKEN_BYTES and trunk not in self._held:
+            self._held[trunk] = replies.branch
+            trunk.link.tell(HoldBranch(replies.branch, is_held=True))
 
     def add(self, items: list[bytes]) -> None:
         """Queue encoded replies."""
@@ -150,22 +161,23 @@ class Fork:
 
     def take(self) -> list[bytes]:
         """See `Branches`."""
-        if self._untaken_bytes > _UNTAKEN_BYTES:
-            for trunk in [trunk for trunk, is_held in self.trunks.items() if is_held]:
-                self._hold(trunk, is_held=False)
+        while self._held:
+            trunk, number = self._held.popitem()
+            trunk.link.tell(HoldBranch(number, is_held=False))
         items, self._items, self._untaken_bytes = self._items, [], 0
         return items
 
-    def _hold(self, trunk: Trunk, *, is_held: bool) -> None:
-        self.trunks[trunk] = is_held
-        trunk.link.tell(HoldBranch(self._number, is_held))
-
     def close(self) -> None:
         """See `Branches`."""
-        while self.trunks:
-            trunk, _ = self.trunks.popitem()
-            del trunk.forks[self._number]
-            trunk.link.tell(CloseBranch(self._number))
+        for trunk in list(self._branches):
+            self.close_branch(trunk)
+
+    def close_branch(self, trunk: Trunk) -> None:
+        """End the relay's sessions in this worker, and take no more of its replies."""
+        number = self._branches.pop(trunk)
+        self._held.pop(trunk, None)
+        del trunk.forks[number]
+        trunk.link.tell(CloseBranch(number))
 
 
 class Branch:

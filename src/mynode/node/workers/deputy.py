@@ -47,13 +47,13 @@ from mynode.relation.counter_records import ReturnNumbers
 from mynode.session.batch_messages import BatchedCommit, BatchedStatement, Returned
 from mynode.session.tickets import FIRST_ROAMING_PID
 from mynode.transactions.effects import Lock
-from mynode.transactions.lock_messages import Announce
+from mynode.transactions.lock_messages import Announce, Release
 
 
 class Deputy:
     """No method waits. What must wait gets a task in `nursery`.
 
-    Invariant: `_lockers` has the process id of each session of the worker that may hold a lock.
+    Invariant: `_lockers` has the process id of each session of the worker that may hold a lock, and is not fenced.
     """
 
     def __init__(self, member: Member, pool: Pool, sql: SqlHalf, locks: FrontLocks, nursery: trio.Nursery) -> None:
@@ -69,6 +69,8 @@ class Deputy:
         match message:
             case BranchReplies():
                 self._member.trunk.receive(message)
+            case Lock(holder) if self._is_fenced(holder.pid):
+                pass  # The session ends soon. An error might get into the log as the outcome of its statement.
             case Lock(holder):
                 self._lockers.add(holder.pid)
                 if (view := self._locks.take_if_free(message)) is None:
@@ -76,6 +78,8 @@ class Deputy:
                 else:
                     reply.answer(view)
             case Unlock(releases):
+                if self._member.trunk.fenced:
+                    releases = [each for each in releases if not self._is_fenced(_pid_of(each[0]))]
                 self._lockers.update([each.holder.pid for each, _ in releases if isinstance(each, Announce)])
                 self._locks.unlock(releases)
             case BatchedCommit() | BatchedStatement():
@@ -98,12 +102,16 @@ class Deputy:
             case FoundSilent():
                 core.requests.offer(message)
             case Orphaned(pid):
-                self._lockers.discard(pid)
-                core.locks.post(message)
+                if not self._is_fenced(pid):
+                    self._lockers.discard(pid)
+                    core.locks.post(message)
             case Report():
                 self._take_report(message)
             case _:
                 self._handle_rare(message, reply)
+
+    def _is_fenced(self, pid: int) -> bool:
+        return bool(self._member.trunk.fenced) and pid >= FIRST_ROAMING_PID
 
     def _handle_rare(self, message: object, reply: Reply[Any]) -> None:
         core, registry = self._core, self._sql.registry
@@ -135,6 +143,8 @@ class Deputy:
         self._lockers.intersection_update(report.databases)
         member.databases = report.databases
         pool.router.keep_only(member.trunk, report.sessions, report.batches)
+        if report.batches == member.trunk.batches and not report.has_backlog:
+            member.trunk.fenced.intersection_update(report.sessions)
         if (member.oldest_base, member.present_base) != (report.oldest_base, report.present_base):
             member.oldest_base, member.present_base = report.oldest_base, report.present_base
             pool.release_bases()
@@ -175,12 +185,25 @@ class Deputy:
             outcome.abandoned = True
             outcome.interrupt()
 
+    # --- faults -------------------------------------------------------------------------------------------------------
+
+    def fence(self) -> None:
+        """The worker is frozen. Its roaming sessions go on elsewhere, with their locks. The others can only wait."""
+        for pid in sorted([pid for pid in self._lockers if pid >= FIRST_ROAMING_PID]):
+            self._lockers.remove(pid)
+            self._access.orphan(pid, may_move=True)
+        self._pool.router.lose(self._member.trunk)
+
     def bury(self) -> None:
         """The worker is dead. Its roaming sessions keep their locks for a while, in case they go on elsewhere."""
         for pid in sorted(self._lockers):
             self._access.orphan(pid, may_move=pid >= FIRST_ROAMING_PID)
         self._pool.router.lose(self._member.trunk)
         self._core.sweeper.offer(WakeUp())
+
+
+def _pid_of(release: Release | Announce) -> int:
+    return release.holder.pid if isinstance(release, Announce) else release.pid
 
 
 async def _answer(reply: Reply[Any], find: Callable[[], Awaitable[object]]) -> None:

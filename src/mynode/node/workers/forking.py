@@ -52,6 +52,7 @@ class ForkedWorker:
     def __init__(self, messages: socket.socket, clients: socket.socket, kill: Callable[[], None]) -> None:
         self._messages, self._clients, self._kill = messages, clients, kill
         self.wire = SocketWire(messages)
+        self._used_ticks = 0
         clients.setblocking(False)
 
     def hand_over(self, client: int) -> bool:
@@ -61,6 +62,15 @@ class ForkedWorker:
         except OSError:
             return False
         return True
+
+    def has_worked(self, os_pid: int) -> bool:
+        """See `Process`, and proc_pid_stat(5)."""
+        try:
+            fields = Path(f"/proc/{os_pid}/stat").read_bytes().rpartition(b")")[2].split()
+        except OSError:  # Then only `hang_timeout_s` applies.
+            return True
+        before, self._used_ticks = self._used_ticks, int(fields[11]) + int(fields[12])
+        return fields[0] in (b"R", b"D") or self._used_ticks != before
 
     def kill(self) -> None:
         """See `Process`."""

@@ -139,6 +139,7 @@ class Report(Frozen):
     Attributes:
         load: the share of the last tick in which it was busy.
         batches: how many `BranchRequests` it has handled.
+        has_backlog: whether messages wait for its rpc_front. They may yet open sessions.
         sessions, databases: of the sessions that have not ended completely; see `Backends.databases`.
         oldest_base, present_base: see `Feed.release`.
         damage: describes a damaged page that it has found.
@@ -148,6 +149,7 @@ class Report(Frozen):
     os_pid: int
     load: float
     batches: int
+    has_backlog: bool
     sessions: frozenset[SessionId]
     databases: dict[int, str]
     oldest_base: int

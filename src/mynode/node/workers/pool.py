@@ -63,6 +63,9 @@ class Process(Protocol):
     def hand_over(self, client: int) -> bool:
         """Give it a copy of a client's socket, unless that would have to wait."""
 
+    def has_worked(self, os_pid: int) -> bool:
+        """Whether it has used a processor since the last call, or waits for a processor or the disk."""
+
     def kill(self) -> None:
         """End it at once. May be called twice."""
 
@@ -106,6 +109,7 @@ class Member:
     Attributes:
         oldest_base, present_base: see `Feed.release`.
         is_silent: from its start until its first report, and whenever it has missed several.
+        stalled_ticks: for how long it has neither reported nor worked.
         os_pid: 0 until its first report.
         places: how many clients of PostgreSQL's protocol it serves.
         arrivals: how many sockets it has got since its last report.
@@ -119,6 +123,7 @@ class Member:
     present_base: int
     is_silent: AsyncBool = field(default_factory=lambda: AsyncBool(True))
     silent_ticks: int = 0
+    stalled_ticks: int = 0
     lagging_ticks: int = 0
     os_pid: int = 0
     load: float = 0.0
@@ -191,6 +196,7 @@ class Pool(Workers):
         If the node has no other session, the core's load may stem from the same client's last one.
         """
         created, ready, beside = self.backends.created, self._responsive(), self.session_count()
+        ready = [each for each in ready if not each.trunk.fenced]
         own = len(self.backends.by_pid) + max(0, self.expected - created)
         is_idle = (self.own_load < BUSY_LOAD or not own + beside) and own < self.setup.core_sessions
         if is_idle or self.is_closed or not ready or own + beside >= MAX_SESSIONS:

@@ -1,4 +1,4 @@
-"""Starts a node's workers, tells them the `Facts`, and replaces those that die, hang or fall too far behind."""
+"""Starts a node's workers, tells them the `Facts`, fences frozen ones, and replaces those that die, hang or lag."""
 
 from __future__ import annotations
 
@@ -26,8 +26,10 @@ log = Log(__name__)
 
 SILENT_TICKS: Final = 4
 """A worker that has not reported for so long gets no new sessions, and nobody waits for its answers."""
+FROZEN_TICKS: Final = 6
+"""If it has not worked either for so long, its roaming sessions move. The proxy leaves a frozen node about as soon."""
 PATIENT_TICKS: Final = 12
-"""After so many, it is replaced if the disk is short of room, because it keeps pages from being reused."""
+"""After so many silent ticks, it is replaced if the disk is short of room, because it keeps pages from being reused."""
 MOST_UNSENT_BYTES: Final = 2 * MAX_MESSAGE_BYTES
 LEAST_LAG_BYTES: Final = 128 * MIB
 _LAG_CHECKPOINTS: Final = 4
@@ -48,6 +50,7 @@ class Supervisor:
         unwritten_bytes = MemoryShares.of(sql.limits.memory_bytes).unwritten
         self._most_lag_bytes = max(LEAST_LAG_BYTES, _LAG_CHECKPOINTS * unwritten_bytes)
         self._ticks = 0
+        self._deputies: dict[Member, Deputy] = {}
         self._told: dict[Member, tuple[int, int, Measurement | None]] = {}
         """Of the last facts that each worker has got: the tick, their number and, if it was tight, the disk's room."""
 
@@ -81,13 +84,13 @@ class Supervisor:
         pool, newest, base = self._pool, self._sql.core.newest, self._pool.feed.base
         link = Link(process.wire, self._dispatcher, lambda: newest.value)
         member = pool.members[number] = Member(number, process, link, Trunk(link), base.number, base.number)
-        deputy = Deputy(member, pool, self._sql, self._locks, nursery)
+        deputy = self._deputies[member] = Deputy(member, pool, self._sql, self._locks, nursery)
         try:
             process.wire.send(pickle.dumps(Hello(base, self._facts(), self._sql.registry.statistics.started)))
             await link.run(deputy.handle, partial(self._opening, member))
         finally:
             process.close()
-            del pool.members[number]
+            del pool.members[number], self._deputies[member]
             self._told.pop(member, None)
         pool.release_bases()
         deputy.bury()
@@ -134,12 +137,21 @@ class Supervisor:
             member.silent_ticks += 1
             member.is_silent.value |= member.silent_ticks > SILENT_TICKS
             member.link.sweep()
+            self._fence_if_frozen(member)
             if (reason := self._fault_of(member, is_short=is_short)) is not None:
                 log.error("a worker is killed", worker=member.number, reason=reason)
                 member.process.kill()
         pool.nudge()
         if not (self._ticks % _SHED_TICKS or pool.is_closed):
             self._shed()
+
+    def _fence_if_frozen(self, member: Member) -> None:
+        """Silence alone proves nothing: the worker may be in one long step of a statement, or short of a processor."""
+        is_stalled = member.silent_ticks > 1 and member.trunk.homes and not member.process.has_worked(member.os_pid)
+        member.stalled_ticks = member.stalled_ticks + 1 if is_stalled else 0
+        if member.stalled_ticks >= FROZEN_TICKS:
+            log.warning("a worker is frozen, so sessions move", worker=member.number, sessions=len(member.trunk.homes))
+            self._deputies[member].fence()
 
     def _fault_of(self, member: Member, *, is_short: bool) -> str | None:
         if member.silent_ticks * TICK_S > self._pool.setup.hang_timeout_s:

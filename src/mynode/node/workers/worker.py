@@ -300,6 +300,7 @@ class Worker:
                 os.getpid(),
                 self._load,
                 self._batches,
+                bool(sql.front_inbox.waiting),
                 frozenset(sql.entrance.guests).union(each.session for each in backends.values()),
                 sql.registry.backends.databases(),
                 self._follower.oldest_base(),

@@ -11,6 +11,7 @@ from mynode.base.invariant import invariant
 from mynode.base.memory_shares import CachePool
 from mynode.mvcc.view import ReadView
 from mynode.node.workers.worker import Worker
+from mynode.session.data import SessionRegistry
 from mynode.verification.simulation.in_process import InProcessCluster
 
 _LOOK_S: Final = 0.05
@@ -21,12 +22,20 @@ _BETWEEN_REPORTS_S: Final = 2.5
 
 
 async def watch_sessions(cluster: InProcessCluster) -> None:
-    """No session is in two processes of a node. Runs until cancelled."""
+    """No session is in two processes of a node, apart from fenced workers. Runs until cancelled."""
     while True:
         for node_id in cluster.nodes:
-            pids = [pid for each in cluster.registries(node_id) for pid in each.backends.by_pid]
+            fenced = _fenced(cluster, node_id)
+            pids = [pid for each in cluster.registries(node_id) if each not in fenced for pid in each.backends.by_pid]
             invariant(len(set(pids)) == len(pids), f"no session is in two processes of node {node_id}")
         await trio.sleep(_LOOK_S)
+
+
+def _fenced(cluster: InProcessCluster, node_id: NodeId) -> list[SessionRegistry]:
+    if (pool := cluster.nodes[node_id].pool) is None:
+        return []
+    tasks = [cluster.spawners[node_id].tasks[number] for number, each in pool.members.items() if each.trunk.fenced]
+    return [task.worker.sql.registry for task in tasks if task.worker is not None]
 
 
 async def watch_old_views(cluster: InProcessCluster) -> None:

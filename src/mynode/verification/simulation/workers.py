@@ -81,6 +81,7 @@ class WorkerTask:
     Attributes:
         worker: None until it has started.
         is_running: false while it is paused. It then gets no messages and no timers, and so it sends no reports.
+        is_busy: whether a pause stands for a long computation.
         ended: set when it is dead.
     """
 
@@ -89,6 +90,7 @@ class WorkerTask:
         self.wire, self.its_wire = MemoryWire(random, AsyncBool(True)), MemoryWire(random, self.is_running)
         self.wire.other, self.its_wire.other = self.its_wire, self.wire
         self.worker: Worker | None = None
+        self.is_busy = False
         self._scope = trio.CancelScope()
 
     async def run(self, berth: Berth, is_disk_failing: Callable[[], bool]) -> None:
@@ -118,6 +120,10 @@ class WorkerTask:
     def hand_over(self, client: int) -> bool:
         """See `Process`. There are no sockets here."""
         return False
+
+    def has_worked(self, os_pid: int) -> bool:
+        """See `Process`."""
+        return self.is_running.value or self.is_busy
 
     def kill(self) -> None:
         """See `Process`."""
