@@ -15,6 +15,7 @@ from urllib.request import Request, urlopen
 import psycopg
 import pytest
 
+from mynode.cluster import fork_server
 from mynode.node.workers.forking import ForkedWorker
 from mynode.verification.workloads.holders import HOLDERS
 from tests.cluster.test_machines import PASSWORD, Site, until
@@ -68,6 +69,10 @@ def is_running(pid):
     return False
 
 
+def parent_of(pid):
+    return int(Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[1])
+
+
 def test_workers_serve_tls_and_the_proxy_through_new_secrets_and_their_own_deaths(site):
     site.start("proxy", "proxy", "--join", site.read("a/proxy-token"))
     site.run("rotate", "--data-dir", "a", "--backup-key-file", "new-key")
@@ -113,6 +118,27 @@ def test_the_proxys_sessions_leave_stopped_workers_and_direct_ones_wait(site):
         os.kill(pid, signal.SIGCONT)
     direct.execute("COMMIT")
     assert direct.execute("SELECT n FROM t ORDER BY id").fetchall() == [(1,), (12,)]
+
+
+def test_workers_return_whenever_their_fork_server_is_killed(site):
+    site.connect().execute("CREATE TABLE t AS SELECT 0 AS n")
+    for count in (1, 2):
+        before = {each["pid"] for each in workers(site)}
+        os.kill(parent_of(min(before)), signal.SIGKILL)
+        until(lambda before=before: all(each["is_ready"] and each["pid"] not in before for each in workers(site)))
+        assert in_worker(site, "a").execute("UPDATE t SET n = n + 1 RETURNING n").fetchall() == [(count,)]
+
+    pids = [each["pid"] for each in workers(site)]
+    pids.append(parent_of(pids[0]))
+    site.kill("a")
+    until(lambda: not any(map(is_running, pids)))
+
+
+def test_no_fork_server_starts_with_other_code_than_its_cores():
+    command = [sys.executable, "-c", fork_server._PROGRAM, "the digest of another release", str(os.getpid())]
+    done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, check=False)
+    assert done.returncode == 1
+    assert "restart the node" in done.stderr
 
 
 def test_only_a_stopped_or_sleeping_process_has_not_worked():

@@ -12,6 +12,7 @@ borrowed memory has ended its largest statement or transaction.
 from __future__ import annotations
 
 import mmap
+import os
 
 from mynode.base.memory_shares import MemoryShares
 
@@ -19,13 +20,18 @@ from mynode.base.memory_shares import MemoryShares
 class MemoryAccounts:
     """The table. Create it before the processes fork.
 
+    Args:
+        descriptor: of a file for the table, through which a process that is no fork can share it too.
+
     Attributes:
         taken, cached: by the number of the process, which is 0 for the core. The first includes the second.
     """
 
-    def __init__(self, total_bytes: int, processes: int) -> None:
+    def __init__(self, total_bytes: int, processes: int, descriptor: int = -1) -> None:
         self.total_bytes, self.processes = total_bytes, processes
-        words = memoryview(mmap.mmap(-1, 16 * processes)).cast("q")
+        if descriptor >= 0:
+            os.ftruncate(descriptor, 16 * processes)
+        words = memoryview(mmap.mmap(descriptor, 16 * processes)).cast("q")
         self.taken, self.cached = words[:processes], words[processes:]
 
     def close(self, number: int) -> None:

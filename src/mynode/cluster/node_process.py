@@ -20,7 +20,6 @@ from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
 from mynode.base.log import Log
-from mynode.base.memory_accounts import MemoryAccounts
 from mynode.base.process.control_groups import available_cores
 from mynode.base.process.huge_pages import move_to_huge_pages
 from mynode.base.process.imports import without_package
@@ -30,8 +29,8 @@ from mynode.config import NodeConfig
 from mynode.node import run_node
 from mynode.node.faults import Breaker, NodeFaults
 from mynode.observability.logging import configure_logging
+lazy from mynode.cluster.fork_server import resume_fork_server, start_fork_server
 lazy from mynode.node.workers.forking import ForkServer
-lazy from mynode.node.workers.serving import serve_as_worker
 
 log = Log(__name__)
 
@@ -53,6 +52,15 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool, imports_lazily: 
 
     `imports_lazily` saves a fifth of the start, and is for a node that lives briefly; see `import_everything`.
     """
+    workers = config.worker_count(available_cores())
+    _prepare(config, has_workers=workers > 0, imports_lazily=imports_lazily)
+    forks = start_fork_server(config, workers) if workers else None
+    if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin, forks):
+        raise KeyboardInterrupt
+
+
+def _prepare(config: NodeConfig, *, has_workers: bool, imports_lazily: bool = False) -> None:
+    """Import and configure all that a node's workers inherit."""
     with without_package("rich"):  # Only structlog's output for terminals needs it.
         import_module("structlog")
     configure_logging(config.log_level, config.log_format)
@@ -60,15 +68,17 @@ def run_node_process(config: NodeConfig, *, follow_stdin: bool, imports_lazily: 
         import_everything()
     if config.cert_file is not None:
         import_module("cryptography.x509")  # for logins by password
-    if workers := config.worker_count(available_cores()):
+    if has_workers:
         for name in ("serving", "supervisor"):
             import_module(f"mynode.node.workers.{name}")
     collect_garbage_rarely()
     allow_many_files()
     sys.setswitchinterval(SWITCH_INTERVAL_S)
-    forks = _fork_server(config, workers) if workers else None
-    if signal.SIGINT in trio.run(_run_until_stopped, config, follow_stdin, forks):
-        raise KeyboardInterrupt
+
+
+def run_fork_server() -> None:
+    """The program that replaces a fork server; see `mynode.cluster.fork_server`."""
+    resume_fork_server(partial(_prepare, has_workers=True))
 
 
 @cache
@@ -100,14 +110,6 @@ def collect_garbage_rarely() -> None:
     gc.collect()
     gc.freeze()
     gc.set_threshold(2_000, 20, 1_250)
-
-
-def _fork_server(config: NodeConfig, count: int) -> ForkServer:
-    """Workers do not move to huge pages, which would double their memory."""
-    accounts = MemoryAccounts(config.max_memory, count + 1)
-    return ForkServer(
-        f"mynode node {config.node_id}", accounts, lambda *given: trio.run(serve_as_worker, config, accounts, *given)
-    )
 
 
 async def _run_until_stopped(config: NodeConfig, follow_stdin: bool, forks: ForkServer | None) -> set[int]:

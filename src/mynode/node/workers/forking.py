@@ -7,12 +7,14 @@ Trio, and that forks each worker. All of them share the memory of the imported c
          ── "kill 2" ──────────────────────────►
 
 The kernel kills each of them when its parent ends. They ignore SIGTERM and SIGINT, because the core drains them.
+If the fork server dies, the core can no longer fork. It starts the next one as a new program, which imports the code.
 """
 
 from __future__ import annotations
 
 import ctypes
 import os
+import select
 import signal
 import socket
 import traceback
@@ -84,24 +86,36 @@ class ForkedWorker:
 
 
 class ForkServer:
-    """Implements `Spawner`. Create it before any thread starts."""
+    """Implements `Spawner`. Create it before any thread starts.
 
-    def __init__(self, title: str, accounts: MemoryAccounts, run_worker: RunWorker) -> None:
+    Args:
+        start_program: gets both ends of a socket for orders, and starts a process that calls `serve_orders` with the
+            second. Returns its id.
+    """
+
+    def __init__(
+        self,
+        title: str,
+        accounts: MemoryAccounts,
+        run_worker: RunWorker,
+        start_program: Callable[[socket.socket, socket.socket], int],
+    ) -> None:
         self.accounts, self.count = accounts, accounts.processes - 1
+        self._start_program = start_program
         self._orders, its_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
-        _fork(f"{title}: fork server", partial(_serve, its_end, title, run_worker), self._orders)
+        self._pid = _fork(f"{title}: fork server", partial(_serve, its_end, title, run_worker), self._orders)
         its_end.close()
         self._orders.setblocking(False)
 
     def new_feed(self) -> File:
-        """See `Spawner`. Not every build of Python has `os.memfd_create`."""
-        if (descriptor := ctypes.CDLL(None, use_errno=True).memfd_create(b"mynode-feed", _MFD_CLOEXEC)) < 0:
-            raise OSError(ctypes.get_errno(), "cannot create a file in memory")
-        return _file_of(descriptor)
+        """See `Spawner`."""
+        return _file_of(memory_file(b"mynode-feed"))
 
     def start(self, number: int, feed: File, nursery: trio.Nursery) -> ForkedWorker:
         """See `Spawner`."""
         descriptor = feed.fileno() if isinstance(feed, RealFile) else unreachable("the feed is from `new_feed`")
+        if self._has_died():
+            self._replace()
         messages, its_messages = socket.socketpair()
         clients, its_clients = socket.socketpair(type=socket.SOCK_SEQPACKET)
         worker = ForkedWorker(messages, clients, partial(self._kill, number))
@@ -114,10 +128,45 @@ class ForkServer:
                 raise
         return worker
 
+    def _has_died(self) -> bool:
+        """The server sends nothing, so only its end makes the socket readable."""
+        ending = select.poll()
+        ending.register(self._orders, select.POLLIN)
+        return bool(ending.poll(0))
+
+    def _replace(self) -> None:
+        """Orders wait in the socket until the new server is ready."""
+        log.error("the fork server has ended, and is replaced")
+        orders, its_end = socket.socketpair(type=socket.SOCK_SEQPACKET)
+        with its_end:
+            try:
+                pid = self._start_program(orders, its_end)
+            except OSError:
+                orders.close()
+                raise
+        orders.setblocking(False)
+        self._orders.close()
+        with suppress(ChildProcessError):  # The kernel has reaped it, if the node was started with SIGCHLD ignored.
+            os.waitpid(self._pid, 0)
+        self._orders, self._pid = orders, pid
+
     def _kill(self, number: int) -> None:
         self.accounts.close(number)
         with suppress(OSError):  # If the server has ended, so have its workers. If it is stopped, the order recurs.
             self._orders.send(_KILL + bytes([number]))
+
+
+def memory_file(name: bytes) -> int:
+    """The descriptor of a new file in memory. Not every build of Python has `os.memfd_create`."""
+    descriptor: int = ctypes.CDLL(None, use_errno=True).memfd_create(name, _MFD_CLOEXEC)
+    if descriptor < 0:
+        raise OSError(ctypes.get_errno(), "cannot create a file in memory")
+    return descriptor
+
+
+def serve_orders(core: int, orders: socket.socket, title: str, run_worker: RunWorker) -> NoReturn:
+    """Make this process, which has no threads, the fork server of its parent `core`."""
+    _run_child(core, f"{title}: fork server", partial(_serve, orders, title, run_worker), None)
 
 
 def _file_of(descriptor: int) -> RealFile:
@@ -134,10 +183,11 @@ def _fork(title: str, work: Callable[[], object], unneeded: socket.socket) -> in
     return pid
 
 
-def _run_child(parent: int, title: str, work: Callable[[], object], unneeded: socket.socket) -> NoReturn:
+def _run_child(parent: int, title: str, work: Callable[[], object], unneeded: socket.socket | None) -> NoReturn:
     code = EXIT_FAILED
     try:
-        unneeded.close()
+        if unneeded is not None:
+            unneeded.close()
         ctypes.CDLL(None).prctl(_PR_SET_PDEATHSIG, signal.SIGKILL)
         for number in (signal.SIGTERM, signal.SIGINT):
             signal.signal(number, signal.SIG_IGN)
