@@ -25,7 +25,7 @@ from tests.support import last_release
 from tests.support.forked_nodes import open_node, run_mynode
 from tests.support.release_scripts import answers
 
-SCRIPTS = Path(__file__).parents[1] / "releases" / "6a5d4345"
+SCRIPTS = Path(__file__).parents[1] / "releases" / "7740a554"
 
 pytestmark = last_release.MARKS
 
@@ -123,6 +123,16 @@ async def finish(cluster):
     return await run_mynode("upgrade", "finish", addresses(cluster), "--cluster-token-file", token)
 
 
+async def back_up(cluster, path, *options):
+    token = str(cluster.plan.directory / TOKEN_FILE)
+    code, said = await run_mynode("backup", str(path), addresses(cluster), "--cluster-token-file", token, *options)
+    assert code == 0, said
+
+
+async def restore_with_last_release(directory, *sources):
+    return await last_release.run_old_mynode("restore", *sources, "--data-dir", directory, "--nodes", 1)
+
+
 async def trial_of(cluster):
     """As the leader reports it."""
     _, said = await run_mynode("status", addresses(cluster), "--format", "json")
@@ -200,10 +210,11 @@ async def test_a_cluster_is_upgraded_goes_back_and_is_upgraded_for_good(tmp_path
                 assert 86_400_000 < (await trial_of(cluster))["remaining_ms"] <= 2 * 86_400_000
                 assert "\nupgrade: on trial for another 4" in (await run_mynode("status", target))[1]
                 assert (await last_release.run_old_mynode("status", target))[0] == 0
-                code, said = await last_release.run_old_mynode(
-                    "restore", store.as_uri(), "--data-dir", tmp_path / "in trial", "--nodes", 1
-                )
-                assert code == 0, said
+                in_trial = (await client.execute("SELECT now()::text")).rows[0][0]
+                await back_up(cluster, tmp_path / "early")
+                for name, source in (("in trial", store.as_uri()), ("from a file", tmp_path / "early")):
+                    code, said = await restore_with_last_release(tmp_path / name, source)
+                    assert code == 0, said
                 for node_id in cluster.node_ids:
                     await change_release(cluster, upgraded, node_id)
                     await work()
@@ -214,6 +225,8 @@ async def test_a_cluster_is_upgraded_goes_back_and_is_upgraded_for_good(tmp_path
                 ending.set()
             assert await trial_of(cluster) is None
             assert await finish(cluster) == (0, "no upgrade is on trial\n")
+            await back_up(cluster, tmp_path / "late")
+            await back_up(cluster, tmp_path / "added", "--since", str(tmp_path / "early"))
 
             await cluster.stop(2)
             upgraded.remove(2)
@@ -236,6 +249,14 @@ async def test_a_cluster_is_upgraded_goes_back_and_is_upgraded_for_good(tmp_path
         assert found.splitlines() == (SCRIPTS / "answers.sql").read_text("utf-8").splitlines()
 
     assert await rows_restored(tmp_path / "in trial", last_release.opener(())) >= before_the_backup
+    files = [str(tmp_path / "early"), str(tmp_path / "added")]
+    for sources in ([store.as_uri()], [str(tmp_path / "late")], files):
+        code, said = await restore_with_last_release(tmp_path / "refused", *sources)
+        assert (code, "version of MyNode" in said) == (EXIT_USAGE, True), said
+    await trio.to_thread.run_sync(restore, files, tmp_path / "from files", 1, None, None)
+    assert required_format(RealDisk(tmp_path / "from files" / "node-1")) == FORMAT
+    await trio.to_thread.run_sync(restore, [store.as_uri()], tmp_path / "back", 1, in_trial, None)
+    assert await rows_restored(tmp_path / "back", last_release.opener(())) >= before_the_backup
     await trio.to_thread.run_sync(restore, [store.as_uri()], restored := tmp_path / "restored", 1, None, None)
     assert required_format(RealDisk(restored / "node-1")) == FORMAT
     assert await rows_restored(restored, open_node) == set(written)

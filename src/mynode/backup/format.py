@@ -32,6 +32,9 @@ The file begins with the line `MyNode backup 1`. Then come blocks, numbered from
 
 The title comes first and the end last, with nothing after it.
 
+The line is `MyNode backup 6` if the records may be of format 6 (`base.versions`), so that older releases refuse them.
+An incremental backup needs that mark only if the backup that it continues has none.
+
 An encrypted file begins with `MyNode backup 2`. Its title is not encrypted, and is followed by the id of its key. Each
 later block is stored as a length of 4 bytes and the block's encrypted form; see `encryption`.
 """
@@ -57,6 +60,7 @@ RANGE_BYTES: Final = 32 * KIB
 MAGIC: Final = b"MyNode backup "
 FORMAT: Final = b"1\n"
 _ENCRYPTED: Final = b"2\n"
+_OF_FORMAT_6: Final = b"6\n"
 _HEADER: Final = struct.Struct("<II")
 _LENGTH: Final = struct.Struct("<I")
 
@@ -139,6 +143,12 @@ class FileEncoder:
             return block
         return _LENGTH.pack(len(block) + TAG_BYTES) + self._cipher.encrypt(number, block)
 
+    def mark_newest_format(self, file: BinaryIO) -> None:
+        """Change the first line of the written file, so that the last release refuses it."""
+        if self._cipher is None:
+            file.seek(len(MAGIC))
+            file.write(_OF_FORMAT_6)
+
 
 def read_blocks(file: BinaryIO, name: str, key_of: Callable[[Title], bytes | None] = lambda _: None) -> Iterator[Block]:
     """All blocks of a backup, each checked. `name` is the file's name for errors.
@@ -153,7 +163,7 @@ def read_blocks(file: BinaryIO, name: str, key_of: Callable[[Title], bytes | Non
     start = file.read(len(MAGIC) + len(FORMAT))
     if not start.startswith(MAGIC):
         raise ConfigError(f"{name} is not a backup")
-    if not start.endswith((FORMAT, _ENCRYPTED)):
+    if not start.endswith((FORMAT, _ENCRYPTED, _OF_FORMAT_6)):
         raise ConfigError(f"{name} was written by another version of MyNode")
     offset, number = len(start), 0
     block: Block | None = None

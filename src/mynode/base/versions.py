@@ -30,6 +30,7 @@
 |        |         | requests for the counts of statements and tables (`sql.runtime.counts`)                      |
 | 6      | 0.6.0   | the cluster's format in the identity of a data directory (`storage.data_directory`)          |
 |        |         | encrypted backup files (`backup.encryption`)                                                 |
+|        |         | the mark of the format in backups (`backup.format`, `backup.continuous.sealing`)             |
 |        |         | the columns in INCLUDE of a primary key                                                      |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, so it can always write

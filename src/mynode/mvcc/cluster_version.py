@@ -68,6 +68,11 @@ def has_newest_format(view: ReadView) -> bool:
     return cluster_version(view) >= FORMAT
 
 
+def is_newest(stored: bytes | None) -> bool:
+    """Whether this value of `KEY` says `FORMAT`."""
+    return stored is not None and VersionRecord(*msgpack.unpackb(stored)).version >= FORMAT
+
+
 def require_newest_format(view: ReadView, feature: Feature) -> None:
     """Raise `PrerequisiteStateError` unless `has_newest_format`."""
     if not has_newest_format(view):

@@ -35,6 +35,7 @@ from mynode.base.errors import CorruptionError, StoreError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import BACKUP_FILE_BYTES, BACKUP_INTERVAL_S, KIB
 from mynode.base.log import Log
+from mynode.mvcc import cluster_version
 from mynode.mvcc.retention import RETENTION_KEY, setting_in
 from mynode.mvcc.slots import Slot, check_valid, find_slot
 lazy from mynode.backup.continuous.archive import Archive, Block, encode_block, file_name
@@ -229,13 +230,16 @@ class BackupWriter:
         return [*files, await self._write(rest)] if (rest := blocks.taken()) else files
 
     async def _store(self, manifest: Manifest) -> None:
-        manifest = replace(manifest, retention=self._slots.newest_view().get(RETENTION_KEY))
+        view = self._slots.newest_view()
+        manifest = replace(manifest, retention=view.get(RETENTION_KEY))
+        is_newest = cluster_version.is_newest(view.get(cluster_version.KEY))
+        swap = partial(self._archive.replace_manifest, has_newest_format=is_newest)
         try:
-            self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
+            self._stored = await self._run(partial(swap, self._stored, manifest))
         except StoreError:
             if not await self._was_overwritten():
                 raise
-            self._stored = await self._run(partial(self._archive.replace_manifest, self._stored, manifest))
+            self._stored = await self._run(partial(swap, self._stored, manifest))
         if self._confirm_lead is not None:
             await self._confirm_lead()
         self._has_stored = True

@@ -79,9 +79,9 @@ class Archive:
             return None, None
         return msgspec.msgpack.decode(self._seal.unwrap(_MANIFEST, stored, is_first=True), type=Manifest), stored
 
-    def replace_manifest(self, old: bytes | None, manifest: Manifest) -> bytes:
+    def replace_manifest(self, old: bytes | None, manifest: Manifest, *, has_newest_format: bool = False) -> bytes:
         """Returns the new stored form. After an error, the manifest may be either."""
-        stored = self._seal.wrap(_MANIFEST, msgspec.msgpack.encode(manifest))
+        stored = self._seal.wrap(_MANIFEST, msgspec.msgpack.encode(manifest), has_newest_format=has_newest_format)
         self._store.swap(_MANIFEST, old, stored)
         return stored
 

@@ -8,6 +8,8 @@
 | body   |       | with a key, AES-256-GCM; otherwise the content and its CRC32C              |
 
 The tag or the checksum also covers the fields above and the file's name. So no file can stand in for another.
+
+The manifest's title ends in 6 once the backup may have records of format 6 (`base.versions`). Older releases refuse it.
 """
 
 from __future__ import annotations
@@ -27,6 +29,7 @@ from mynode.base.errors import ConfigError, CorruptionError
 
 _MAGIC: Final = b"MyNode continuous backup "
 _TITLE: Final = _MAGIC + b"1\n"
+_TITLE_OF_FORMAT_6: Final = _MAGIC + b"6\n"
 _NO_KEY: Final = bytes(8)
 _SALT_BYTES: Final = 16
 _HEADER_BYTES: Final = len(_TITLE) + len(_NO_KEY) + _SALT_BYTES
@@ -61,9 +64,10 @@ class Seal:
         self._key = key
         self._key_id = _NO_KEY if key is None else derived_key(key, b"key id")[: len(_NO_KEY)]
 
-    def wrap(self, name: str, content: bytes) -> bytes:
+    def wrap(self, name: str, content: bytes, *, has_newest_format: bool = False) -> bytes:
         """What to store under this name. No two results are the same."""
-        header, body = _TITLE + self._key_id + secrets.token_bytes(_SALT_BYTES), zstd.compress(content, level=1)
+        title = _TITLE_OF_FORMAT_6 if has_newest_format else _TITLE
+        header, body = title + self._key_id + secrets.token_bytes(_SALT_BYTES), zstd.compress(content, level=1)
         if self._key is None:
             return header + body + _checksum(name, header, body)
         return header + AESGCM(derived_key(self._key, header)).encrypt(_NONCE, body, name.encode())
@@ -91,7 +95,7 @@ class Seal:
         return zstd.decompress(body)
 
     def _check_header(self, header: bytes) -> None:
-        if not header.startswith(_TITLE):
+        if not header.startswith((_TITLE, _TITLE_OF_FORMAT_6)):
             raise ConfigError(f"the backup at {self._url} was written by a later version of MyNode")
         if (key_id := header[len(_TITLE) : -_SALT_BYTES]) == self._key_id:
             return

@@ -24,6 +24,7 @@ from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.cluster.admin.leader import token_for
 from mynode.cluster.admin.progress import Progress
+from mynode.mvcc import cluster_version
 from mynode.rpc.backup import IncomingBackup, open_backup
 from mynode.rpc.bridge import open_bridge
 
@@ -43,7 +44,7 @@ def back_up(path: Path, addresses: str, since: Path | None, token_file: Path) ->
     token = token_for(cluster, token_file) if token_file.exists() else None  # A single node may have none.
     draft = path.with_name(f"{path.name}.unfinished")
     draft.touch(mode=0o600)  # The file will hold all data, including the password verifiers.
-    with draft.open("ab") as file:
+    with draft.open("r+b") as file:
         try:
             fcntl.flock(file, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
@@ -71,7 +72,8 @@ async def _from_any_node(
     failure: ConnectionFailedError | NodeRefusedError | None = None
     async with open_bridge():
         for address in cluster.addresses:
-            file.truncate(0)
+            file.seek(0)
+            file.truncate()
             try:
                 return await _copy(address, token, cluster.access, since, file)
             except NodeRefusedError as error:
@@ -113,15 +115,17 @@ async def _receive(
     title = Title(about.cluster_id, about.version, about.time_ms, file_id, base_id, base_name)
     progress, encoder = Progress("copied", about.records), FileEncoder(title, about.key or None)
     await trio.to_thread.run_sync(file.write, encoder.beginning)
-    number, is_complete = 0, False
+    number, is_complete, is_newest = 0, False, False
     while not is_complete:
         data = []
         for each in await incoming.blocks():
             number += 1
             data.append(encoder.stored(number, each))
             match decode_block(number, each):
-                case Records(_, keys):
+                case Records(_, keys, records):
                     progress.add(len(keys), len(each))
+                    if cluster_version.KEY in keys:
+                        is_newest = cluster_version.is_newest(records[keys.index(cluster_version.KEY)][1])
                 case Unchanged(_, counts):
                     progress.add(sum(counts), len(each))
                 case End():
@@ -130,5 +134,7 @@ async def _receive(
                     raise ConnectionFailedError("a block arrived damaged")
         await trio.to_thread.run_sync(file.write, b"".join(data))
     progress.end()
+    if is_newest:
+        encoder.mark_newest_format(file)
     file.flush()
     return title, progress, bool(about.key)
