@@ -107,3 +107,14 @@ async def test_a_query_can_set_the_zone_of_its_own_rows(ask, call):
         assert await ask(query) == ["2030-01-01 09:00:00+09"] * count
         assert await ask(run("BEGIN"), query, run("COMMIT")) == ["2030-01-01 09:00:00+09"] * count
         assert await ask(run(f"SELECT {MIDNIGHT}")) == ["2030-01-01 00:00:00+00"]
+
+
+async def test_a_write_can_set_the_zone_and_style_of_what_it_returns(ask):
+    for table, zone, expected in [
+        ("visit", "'Asia/Tokyo'", "2030-01-01 09:00:00+09"),
+        ("meeting", "set_config('timezone', 'Asia/Tokyo', true)", "2030-01-01 09:00:00+09"),
+        ("meeting", "set_config('datestyle', 'German', true)", "01.01.2030 00:00:00 UTC"),
+    ]:
+        assert await ask(run(f"INSERT INTO {table} (zone, at) VALUES ({zone}, {MIDNIGHT}) RETURNING at")) == [expected]
+        assert await ask(run(f"SELECT {MIDNIGHT}")) == ["2030-01-01 00:00:00+00"]
+    assert await ask(hours("meeting")) == ["00"] * 2

@@ -426,6 +426,8 @@ class Autocommit:
         runner, transaction = self._runner, coordinator.transaction
         runner.before_commit(transaction)
         result, stored = _stored(answer)
+        if isinstance(result, WriteResult) and result.rows and runner.has_local_formats():
+            result = answer  # The rows must go ahead of the last reply, which ends these settings.
         if runner.data.advisory.has_new_for_session and not isinstance(result, SqlError):  # A retry has no such lock.
             stored = encode_result(RemoteError(_LOCKS_LOST, sqlstate="08007", hint=_LOCKS_LOST_HINT))
         newest = yield from open_view(OpenView(transaction.version))

@@ -602,7 +602,7 @@ class Runner:
 
     def send_rows(self, request: StatementRequest, first: FirstRows) -> Steps[None]:
         """Send the first rows of a query, and all others. A long, plain scan begins again, from its records."""
-        if first.completion is not None and not self._has_local_formats():
+        if first.completion is not None and not self.has_local_formats():
             yield Emit(self.short_reply(request, first))
             return
         prepared, context = first.prepared, first.context
@@ -654,12 +654,12 @@ class Runner:
             if has_long_value(batch):  # Two of them would be in memory at once.
                 yield emit_part()
                 columns, held, batch = None, [], []
-        if held and self._has_local_formats():  # They end with the statement, but count for its rows.
+        if held and self.has_local_formats():  # They end with the statement, but count for its rows.
             yield emit_part()
             columns, held = None, []
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
-    def _has_local_formats(self) -> bool:
+    def has_local_formats(self) -> bool:
         local = self.data.state.settings.local
         return bool(local) and self.data.block is None and not local.keys().isdisjoint(OF_VALUES)
 

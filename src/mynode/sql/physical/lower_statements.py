@@ -13,14 +13,17 @@ from mynode.relation.names import RelationKey
 from mynode.relation.rows import TableRows
 from mynode.relation.schema import Table
 from mynode.sql import plan
+from mynode.sql.builtins.function import Function
+from mynode.sql.builtins.volatility import may_read_settings
 from mynode.sql.physical import nodes as physical
 from mynode.sql.physical.demands import ALL_ROWS, SOME_ROWS, Demand, demands_below
 from mynode.sql.physical.lower import Lowering
 from mynode.sql.physical.nodes import RowNode
+from mynode.sql.physical.scans import is_single_row
 from mynode.sql.physical.statements import CreateTableAs, DataStatement, ModifyTable, Select, WithChanges
 from mynode.sql.plan.effects import computes_volatile
-from mynode.sql.plan.expressions import PlanColumn, columns_of, is_volatile
-from mynode.sql.plan.parts import assigned_by, only_inserts, outer_columns
+from mynode.sql.plan.expressions import Call, PlanColumn, columns_of, is_volatile, walk
+from mynode.sql.plan.parts import assigned_by, expressions, only_inserts, outer_columns
 
 
 class StatementLowering(Lowering):
@@ -75,7 +78,7 @@ class StatementLowering(Lowering):
         runs_routines = self.uses_routines or self._fires(node)
         demand = ALL_ROWS if runs_routines else self._demand(node)
         # RETURNING can tell, as `currval` can, if a row is computed before the one before it is written.
-        shows_turns = _is_volatile(node.returning) and not self._among_changes
+        shows_turns = (_is_volatile(node.returning) and not self._among_changes) or self._follows_settings(node)
         if shows_turns:
             source = self._one_by_one(node.input, demand)
         else:
@@ -91,6 +94,16 @@ class StatementLowering(Lowering):
             self.is_interleaved or shows_turns,
             looks_back=has_snapshot or bool(queries) or (runs_routines and self._upserted is not None),
         )
+
+    def _follows_settings(self, node: plan.ChangePlan) -> bool:
+        """Whether the values of a row, such as its defaults, can depend on a setting that the row before it changes."""
+        if isinstance(node, plan.Delete) or _has_one_row(node.input):
+            return False
+        tables = [node.table, *(rows.table for rows in self._tables.values())]
+        fires_early = self._fires(node) and any(each.timing != "AFTER" for table in tables for each in table.triggers)
+        if not (fires_early or self.calls_writers or _calls_set_config(node.input)):
+            return False
+        return any(map(_reads_settings, _last_calls(node.input)))
 
     def _demand(self, node: plan.ChangePlan) -> Demand:
         """How a change without routines uses its input."""
@@ -149,6 +162,33 @@ def _per_row(node: plan.ChangePlan) -> Iterator[tuple[str, plan.PerRow]]:
         yield "Returning", node.returning.values
     for guard in () if isinstance(node, plan.Delete) else node.guards:
         yield "Check", guard.values
+
+
+def _has_one_row(node: plan.QueryNode) -> bool:
+    while isinstance(node, (plan.Project, plan.Filter)):
+        node = node.input
+    if isinstance(node, plan.ValueRows):
+        return len(node.rows) == 1
+    return isinstance(node, plan.PathScan) and is_single_row(node)
+
+
+def _calls_set_config(node: plan.QueryNode) -> bool:
+    return computes_volatile(node) and any(each.name == "set_config" for each in _last_calls(node))
+
+
+def _last_calls(node: plan.QueryNode) -> Iterator[Function]:
+    """The functions that `_one_by_one` would call just before a row's turn."""
+    while isinstance(node, (plan.Project, plan.InitPlan, plan.With, plan.ValueRows)):
+        yield from (each.function for value in expressions(node) for each in walk(value) if isinstance(each, Call))
+        if isinstance(node, plan.ValueRows):
+            return
+        node = node.input
+
+
+def _reads_settings(function: Function) -> bool:
+    if function.takes_context:
+        return not function.volatile and function.name not in ("now", "current_timestamp")
+    return may_read_settings(function)
 
 
 def _is_volatile(returning: plan.Returning | None) -> bool:
