@@ -178,3 +178,76 @@ async def test_a_statement_that_turns_out_not_to_be_short_leaves_no_gap(nursery,
     for rows in (1, 1, 1, 1, 700, 1):
         await client.execute("INSERT INTO t (a) SELECT generate_series(1, $1) RETURNING repeat('x', 500)", rows)
     assert await client.execute("SELECT count(*), max(id) FROM t") == [(705, 705)]
+
+
+LEVELS = ["READ COMMITTED", "REPEATABLE READ", "SERIALIZABLE"]
+
+
+async def sqlstate(client, sql):
+    with pytest.raises(MyNodeError) as raised:
+        await client.execute(sql)
+    return raised.value.sqlstate
+
+
+@pytest.mark.parametrize("level", LEVELS)
+async def test_a_restart_fails_if_others_have_taken_its_numbers(nursery, autojump_clock, level):
+    """PostgreSQL lets the others wait, so no number comes twice there either."""
+    _, _, (first, second, other) = await started(nursery)
+    for client in (first, second):
+        await other.execute("SELECT setval('t_id_seq', 1)")
+        await client.execute(f"BEGIN ISOLATION LEVEL {level}")
+        await client.execute("ALTER SEQUENCE t_id_seq RESTART 2")
+        assert [await value(each, NEXTVAL) for each in (client, other)] == [2, 2]
+        assert await sqlstate(client, "COMMIT") == "40001"
+        assert await value(client, NEXTVAL) == 3
+        for before, meanwhile, restart, after in [(3, 0, 1, 1), (1, 2, 4, 4), (4, 50, 10**6, 10**6)]:
+            await other.execute(f"SELECT setval('t_id_seq', {before})")
+            await client.execute(f"BEGIN ISOLATION LEVEL {level}")
+            await client.execute(f"ALTER SEQUENCE t_id_seq RESTART {restart}")
+            await other.execute(f"{NEXTVAL} FROM generate_series(1, {meanwhile})")
+            await client.execute("COMMIT")
+            assert await value(other, NEXTVAL) == after
+
+
+async def test_a_restart_that_is_rolled_back_causes_no_conflict(nursery, autojump_clock):
+    _, _, (other, client, _) = await started(nursery)
+    for sql in ("BEGIN", INSERT, "SAVEPOINT a", "ALTER SEQUENCE t_id_seq RESTART", "ROLLBACK TO a"):
+        await client.execute(sql)
+    assert await value(other, NEXTVAL) == 2
+    await client.execute("COMMIT")
+
+
+async def test_a_number_that_is_taken_during_the_commit_of_a_restart_comes_once(nursery, autojump_clock):
+    _, _, (other, client, _) = await started(nursery)
+
+    async def commit(taken):
+        try:
+            await client.execute("COMMIT")
+        except MyNodeError as error:
+            failures.append(error.sqlstate)
+        else:
+            taken.append(own)
+
+    failures = []
+    for delay_ms in range(0, 40, 2):
+        await other.execute("SELECT setval('t_id_seq', 1)")
+        await client.execute("BEGIN")
+        await client.execute("ALTER SEQUENCE t_id_seq RESTART 2")
+        own, taken = await value(client, NEXTVAL), []
+        async with trio.open_nursery() as both:
+            both.start_soon(commit, taken)
+            await trio.sleep(delay_ms / 1000)
+            taken.append(await value(other, NEXTVAL))
+        assert sorted(taken) in ([2], [2, 3]), delay_ms
+    assert set(failures) == {"40001"}
+    assert len(failures) < 20
+
+
+@pytest.mark.parametrize("restart", ["ALTER SEQUENCE t_id_seq RESTART 2", "TRUNCATE t RESTART IDENTITY"])
+async def test_an_older_snapshot_takes_no_number_from_before_a_restart(nursery, autojump_clock, restart):
+    _, _, (old, client, _) = await started(nursery)
+    assert await value(client, NEXTVAL) == 1
+    await old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+    await old.execute("SELECT count(*) FROM pg_class")
+    await client.execute(restart)
+    assert await sqlstate(old, NEXTVAL) == "40001"

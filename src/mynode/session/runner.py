@@ -94,6 +94,7 @@ from mynode.transactions.lock_messages import TurnedAway
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.text import shortened
 from mynode.values.types import SqlType
+lazy from mynode.session import restarts
 lazy from mynode.sql.engine import past_engine, past_rows
 lazy from mynode.sql.execution.cursor import Cursor
 
@@ -311,15 +312,17 @@ class Runner:
         self, coordinator: Coordinator, submission: Submission, result: bytes, *, waits: bool = True, locks: bool = True
     ) -> Steps[Outcome | TurnedAway]:
         """`Coordinator.commit`. If rights change, it then waits until open transactions on other nodes notice."""
-        changes_rights = self._changes_rights(coordinator.transaction)
+        is_ddl = changes_catalog(coordinator.transaction)
+        changes_rights = is_ddl and self._changes_rights(coordinator.transaction)
+        replaced = restarts.replaced_counters(coordinator.transaction) if is_ddl else []
         outcome = yield from coordinator.commit(submission, result, waits=waits, locks=locks)
         if changes_rights and isinstance(outcome, Committed):
             self.data.backend.spread(outcome.version)
+        if replaced and isinstance(outcome, Committed):
+            restarts.retire(replaced, self._engine.numbers.source)
         return outcome
 
     def _changes_rights(self, transaction: Transaction) -> bool:
-        if not changes_catalog(transaction):
-            return False
         if not hasattr(transaction, "view"):  # It has let go of it.
             return True
         before = self._engine.committed_catalog(transaction)
@@ -411,6 +414,16 @@ class Runner:
 
         if block.deferral.has_notes:
             yield from self.locked((yield from self.opened(block)), check)
+        if block.deferral.restarts:
+            yield from self._check_restarts(block)
+
+    def _check_restarts(self, block: TransactionBlock) -> Steps[None]:
+        def stop(transaction: Transaction) -> restarts.Stopped:
+            return restarts.stop(block.deferral.restarts, self.context(transaction, (), block.now).numbers, transaction)
+
+        coordinator = yield from self.opened(block)
+        if stopped := (yield from self.locked(coordinator, stop)):
+            restarts.rely_on(stopped, coordinator, (yield from open_view(OpenFreshView())))
 
     def locked[T](self, coordinator: Coordinator, work: Callable[[Transaction], T]) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
@@ -660,6 +673,7 @@ class Runner:
         yield Emit(self.last_reply(request, version, columns, held, completion))
 
     def has_local_formats(self) -> bool:
+        """Whether a statement outside a transaction has set the time zone or a style for itself alone."""
         local = self.data.state.settings.local
         return bool(local) and self.data.block is None and not local.keys().isdisjoint(OF_VALUES)
 

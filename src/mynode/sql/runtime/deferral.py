@@ -25,9 +25,10 @@ from msgspec import Struct, structs
 from mynode.base.frozen import Frozen
 from mynode.base.pausing import with_pauses
 from mynode.mvcc.transaction import Transaction
+from mynode.relation.counter_records import SequenceState
 from mynode.relation.names import RelationKey
 from mynode.relation.routines import Trigger
-from mynode.relation.schema import ForeignKey, Index, Table
+from mynode.relation.schema import ForeignKey, Index, Sequence, Table
 from mynode.values.types import Row
 lazy from mynode.sql.runtime.context import ExecutionContext
 lazy from mynode.sql.runtime.spool import Spool
@@ -41,6 +42,13 @@ class PendingTrigger(NamedTuple):
     fire: Callable[[ExecutionContext], object]
 
 
+class Restart(NamedTuple):
+    """A sequence before ALTER SEQUENCE has restarted it, and its state then; see `session.restarts`."""
+
+    sequence: Sequence
+    state: SequenceState
+
+
 class Deferral(Struct, eq=False):
     """The values that a transaction must still check, and the effects of its SET CONSTRAINTS.
 
@@ -51,6 +59,7 @@ class Deferral(Struct, eq=False):
         of_copy: like `ExecutionContext.kept`, for what all statements of that COPY share.
         descriptors: the transaction's open large objects. They are here because they, too, must be restored for a
             savepoint and for a statement that runs again. The mapping is replaced, never changed.
+        restarts: those of sequences that others can use.
 
     Invariant: a table does not change while it has notes or waiting triggers, so their names and rows stay valid.
     """
@@ -61,6 +70,7 @@ class Deferral(Struct, eq=False):
     of_copy: dict[object, object] = {}
     gathered: Gathered | None = None
     descriptors: Mapping[int, Descriptor] = {}
+    restarts: tuple[Restart, ...] = ()
     _all: bool | None = None
     _named: dict[str, bool] = {}
     _triggers: list[PendingTrigger] = []
@@ -84,6 +94,7 @@ class Deferral(Struct, eq=False):
         self.notes, self._all, self._named = dict(other.notes), other._all, dict(other._named)
         self._triggers, self._pending, self.of_copy = other._triggers, other._pending, other.of_copy
         self.is_copying, self.gathered, self.descriptors = other.is_copying, other.gathered, other.descriptors
+        self.restarts = other.restarts
 
     @contextmanager
     def keeping_descriptors(self) -> Iterator[None]:

@@ -32,7 +32,7 @@ from mynode.relation.computed import with_own_rules
 from mynode.relation.events import Truncated
 from mynode.relation.index_build import create_index
 from mynode.relation.keys import row_prefix, table_record_key
-from mynode.relation.names import RelationKey
+from mynode.relation.names import RelationKey, is_temporary
 from mynode.relation.rows import TableRows, prefixes_of
 from mynode.relation.schema import NO_ID, Column, Table
 from mynode.relation.statistics.records import statistics_of
@@ -44,6 +44,7 @@ from mynode.sql.execution.row_checks import completed
 from mynode.sql.plan.compiler import Compiler
 from mynode.sql.plan.expressions import ColumnValue, columns_of
 from mynode.sql.runtime.context import Execute, ExecutionContext, without_rows
+from mynode.sql.runtime.deferral import Restart
 from mynode.sql.runtime.result import Completion
 from mynode.values.types import Value, has_object_ids
 lazy from mynode.sql.analysis.partitions import tree as partition_tree
@@ -123,8 +124,11 @@ def alter_sequence(node: plan.AlterSequence) -> Execute:
 
 
 def _alter_sequence(node: plan.AlterSequence, context: ExecutionContext) -> None:
-    transaction, sequence = context.transaction, node.sequence
+    transaction, numbers, sequence = context.transaction, context.numbers, node.sequence
     if node.restart is not None:
+        before = current_sequence(transaction, sequence)
+        if context.deferral is not None and not is_temporary(before.schema) and numbers.is_kept(before, transaction):
+            context.deferral.restarts += (Restart(before, numbers.state(before, transaction)),)
         sequence = restarted(transaction, sequence, node.restart)
     elif node.continues:
         sequence = continued(context, sequence)
