@@ -9,13 +9,13 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import SqlSyntaxError
 from mynode.listener.port import serve
+from mynode.loop.dispatcher import Dispatcher
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
 from mynode.rpc.bridge import open_bridge

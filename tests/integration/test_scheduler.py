@@ -9,10 +9,10 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.shared.scheduler import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, LoopWatch, Scheduler, Seat
+from mynode.actors.shared.scheduler import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, Scheduler, Seat
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
-from mynode.base.measures import Measures
+from mynode.loop.watch import LoopWatch
 from tests.support.examples import seeds
 
 LIMIT = 1_000 * MIB
@@ -225,8 +225,8 @@ async def test_a_long_statement_does_not_rest_while_memory_is_short(autojump_clo
 
 async def test_the_watch_knows_when_the_loop_last_looked_at_the_network(monkeypatch: pytest.MonkeyPatch) -> None:
     now = 5.0
-    monkeypatch.setattr("mynode.actors.shared.scheduler.perf_counter", lambda: now)
-    watch = LoopWatch(Measures())
+    monkeypatch.setattr("mynode.loop.watch.perf_counter", lambda: now)
+    watch = LoopWatch()
     assert not watch.is_busy()
     now = 5.02
     assert watch.is_busy()

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Dispatcher, Inbox
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import (
     Diversion,
     Hello,
@@ -26,6 +26,7 @@ from mynode.base.ids import Incarnation, NodeId
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, ROWS_PER_BATCH
 from mynode.base.measures import Measures
 from mynode.base.remote_errors import error_from_wire
+from mynode.loop.dispatcher import Dispatcher
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange

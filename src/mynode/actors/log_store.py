@@ -9,7 +9,7 @@ from typing import Final, assert_never
 import trio
 
 from mynode.actors.plumbing.disk_thread import DiskWorker, WaitingWorker
-from mynode.actors.plumbing.mailbox import Inbox, Wait
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.actors.protocol import (
     AppendPersists,
@@ -29,6 +29,7 @@ from mynode.base.invariant import invariant, unreachable
 from mynode.base.limits import MAX_LOG_BYTES
 from mynode.base.log import Log
 from mynode.base.measures import Measures
+from mynode.loop.dispatcher import Wait
 from mynode.raft.effects import Load
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
@@ -76,7 +77,7 @@ class LogStoreActor:
         """Run the actor until it is cancelled."""
         try:
             async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._follow_appends)
+                nursery.start_soon(self._appender.run, partial(self._ended, nursery), self._inbox.dispatcher)
                 await self._inbox.serve(self._take_turn)
         finally:
             for message in (*self._others, *self._inbox.close()):
@@ -100,15 +101,12 @@ class LogStoreActor:
             return None
         return self._handle_others if self._others else None
 
-    async def _follow_appends(self) -> None:
-        while True:
-            try:
-                await self._appender.wait()
-            except DiskFullError as error:
-                await self._rest(error)
-            else:
-                with self._inbox.dispatcher:
-                    self._appended()
+    def _ended(self, nursery: trio.Nursery, error: BaseException | None) -> None:
+        if error is not None:
+            nursery.start_soon(self._rest, error)
+            return
+        with self._inbox.dispatcher:
+            self._appended()
 
     def _appended(self) -> None:
         append, began_s = self._unwritten, self._appending_since_s
@@ -123,8 +121,10 @@ class LogStoreActor:
         if self._others:
             self._inbox.offer(WakeUp())
 
-    async def _rest(self, error: DiskFullError) -> None:
-        """The full disk has rejected the append. Handle other messages for a while, then try again."""
+    async def _rest(self, error: BaseException) -> None:
+        """The append has failed. If the disk is full, handle other messages for a while, then try again."""
+        if not isinstance(error, DiskFullError):
+            raise error
         if not self._told_full:
             log.warning("the disk is full: writes wait for space", reason=str(error))
             self._tell_full(True)

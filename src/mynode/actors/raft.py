@@ -9,7 +9,7 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox, Reply, Wait
+from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.operators import OperatorAsks
 from mynode.actors.plumbing.ports import Refuse
@@ -67,6 +67,7 @@ from mynode.base.errors import (
 from mynode.base.ids import LogIndex, NodeId, ProposalId, Term
 from mynode.base.limits import CHECKPOINT_ENTRIES, ELECTION_TICKS, MAX_UNAPPLIED_BYTES
 from mynode.base.log import Log
+from mynode.loop.dispatcher import Wait
 from mynode.machine.outcomes import Outcome
 from mynode.mvcc.view import ReadView
 from mynode.raft import events

@@ -20,7 +20,7 @@ import trio
 from mynode.actors.plumbing.batch_runner import BatchRunner, Slot
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Wait
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.open_session import OpenSession, Reason, RunAlone
 from mynode.actors.plumbing.published import Published
 from mynode.actors.protocol import (
@@ -42,6 +42,7 @@ from mynode.base.errors import MyNodeError, NodeBusyError, ShuttingDownError
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
 from mynode.base.sql_errors import InFailedTransactionError
+from mynode.loop.dispatcher import Wait, after_next_poll
 from mynode.session.api import (
     CancelRequest,
     CloseRequest,
@@ -133,7 +134,7 @@ class RpcFrontActor:
         for _ in work:
             self._paused = work
             return partial(self._finish_turn, work)
-        return _look_again if self._waits.looks_again else None
+        return after_next_poll if self._waits.looks_again else None
 
     def _work(self) -> Generator[None]:
         """Run batches until all statements wait. Yields whenever the event loop must serve the network."""
@@ -162,7 +163,7 @@ class RpcFrontActor:
                 if next(work, work) is work:
                     self._paused = None
         if self._waits.looks_again:
-            await _look_again()
+            await after_next_poll()
 
     def _confirm_end(self) -> None:
         for connection in self._slots if self._stopping else ():
@@ -342,12 +343,6 @@ class RpcFrontActor:
         elif (deadline := slot.session.idle_until()) < slot.alarm:
             slot.alarm = deadline
             self._alarms.set(slot.wake, deadline)
-
-
-async def _look_again() -> None:
-    """Return after the sockets have been read once more. Trio runs the tasks of a turn in any order."""
-    await trio.lowlevel.checkpoint()
-    await trio.lowlevel.checkpoint()
 
 
 def _start_task(nursery: trio.Nursery, services: Services) -> Inbox[RunAlone]:

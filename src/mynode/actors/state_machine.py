@@ -9,7 +9,7 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox, Reply, Wait
+from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.published import PublishedNotifications
 from mynode.actors.plumbing.space import LOOK_AGAIN_S, DiskSpace
@@ -36,6 +36,7 @@ from mynode.base.errors import OutcomeUnknownError, ShuttingDownError
 from mynode.base.ids import LogIndex
 from mynode.base.invariant import invariant
 from mynode.base.log import Log
+from mynode.loop.dispatcher import Wait
 from mynode.machine.commands import is_bulk_work
 from mynode.machine.machine import Machine
 from mynode.machine.outcomes import Outcome

@@ -77,7 +77,7 @@ class Measures:
         commits: how long proposals took, until they were applied on this node.
         syncs: how long it took to write entries to the raft log and sync them.
         frames, sent_bytes: what was sent to other nodes, by node.
-        wakes: how often the event loop has waited for the network.
+        wakes: returns how often the event loop has waited for the network.
         gauges: functions that measure something now, by the name of the metric and its label.
     """
 
@@ -87,7 +87,7 @@ class Measures:
     syncs: Durations = field(default_factory=Durations)
     frames: Counter[int] = field(default_factory=Counter)
     sent_bytes: Counter[int] = field(default_factory=Counter)
-    wakes: int = 0
+    wakes: Callable[[], int] = int
     checkpoints: Checkpoints = field(default_factory=Checkpoints)
     started: datetime = field(default_factory=lambda: datetime.now(UTC))
     gauges: dict[tuple[str, str], Callable[[], float]] = field(default_factory=dict)

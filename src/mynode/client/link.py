@@ -11,12 +11,13 @@ from typing import Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox, Wait
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
 from mynode.base.ids import SessionId, Version
 from mynode.client.options import ClientOptions
 from mynode.client.transport import Checked, TransportStream
+from mynode.loop.dispatcher import Wait
 from mynode.session.api import CloseRequest, KnownMembers
 from mynode.session.relay import Leave, Ping, Pong, RelayReply, RelayRequest
 

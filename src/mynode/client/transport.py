@@ -5,8 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from mynode.actors.plumbing.mailbox import Dispatcher, Wait
 from mynode.actors.plumbing.ports import NodeStatus
+from mynode.loop.dispatcher import Dispatcher, Wait
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.session.api import KnownMembers
 from mynode.session.relay import RelayReply, RelayRequest

@@ -32,6 +32,7 @@ from mynode.cluster.faults import Faults
 from mynode.cluster.launcher import Launcher
 from mynode.cluster.terminal import Terminal
 from mynode.config import automatic_workers, read_memory
+from mynode.loop.poller import open_poller
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.rpc.bridge import open_bridge
 from mynode.rpc.operator import ask_members
@@ -78,7 +79,12 @@ def run_local_cluster(nodes: int, replicas: int, base_port: int, directory: Path
             beside.append(partial(_serve_proxy, plan, plan.proxy, listening))
         launcher = Launcher(plan, terminal, *beside)
         launcher.fork_nodes()
-        trio.run(launcher.run)
+        trio.run(_run, launcher)
+
+
+async def _run(launcher: Launcher) -> None:
+    async with open_poller(owns_process=True):  # for the proxy
+        await launcher.run()
 
 
 def _share_cores(nodes: int, max_memory: str) -> None:

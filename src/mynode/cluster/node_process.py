@@ -26,6 +26,7 @@ from mynode.base.process.imports import without_package
 from mynode.base.process.open_files import allow_many_files
 from mynode.base.process.watchdog import BEATS_PER_LIMIT, watchdog
 from mynode.config import NodeConfig
+from mynode.loop.poller import open_poller
 from mynode.node import run_node
 from mynode.node.faults import Breaker, NodeFaults
 from mynode.observability.logging import configure_logging
@@ -34,7 +35,7 @@ lazy from mynode.node.workers.forking import ForkServer
 
 log = Log(__name__)
 
-_PACKAGES: Final = "base values mvcc relation sql transactions upgrade backup session actors postgres rpc listener"
+_PACKAGES: Final = "base loop values mvcc relation sql transactions upgrade backup session actors postgres rpc listener"
 _LOOK_S: Final = 1.0
 _BUSY_SHARE: Final = 0.05
 _BUSY_S: Final = (2.0, 60.0)
@@ -116,7 +117,7 @@ async def _run_until_stopped(config: NodeConfig, follow_stdin: bool, forks: Fork
     """Returns the signals that have arrived."""
     breaker = Breaker() if follow_stdin else None
     received: set[int] = set()
-    async with trio.open_nursery() as nursery:
+    async with open_poller(owns_process=True), trio.open_nursery() as nursery:
         await nursery.start(_stop_on_signal, nursery.cancel_scope, received)
         nursery.start_soon(_use_huge_pages_when_busy)
         if breaker is not None:

@@ -95,7 +95,7 @@ class NodeCollector(Collector):
         yield errors
         yield _histograms("commit_seconds", "Time from proposing an entry to applying it here.", {"": measures.commits})
         yield _histograms("log_sync_seconds", "Time to write and sync raft log entries.", {"": measures.syncs})
-        yield CounterMetricFamily("mynode_wakes", "How often the event loop waited.", value=measures.wakes)
+        yield CounterMetricFamily("mynode_wakes", "How often the event loop waited.", value=measures.wakes())
         gauges = measures.gauges
         changes, pages = gauges["leader_changes", ""](), gauges["page_file_bytes", ""]()
         yield CounterMetricFamily("mynode_leader_changes", "How often a leader was elected.", value=changes)

@@ -15,7 +15,6 @@ from mynode.actors.plumbing.backup_settings import BackupSettings, backup_target
 from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.plumbing.open_session import Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
-from mynode.actors.shared.scheduler import watch_loop
 from mynode.backup.continuous.sealing import read_key
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
@@ -32,6 +31,7 @@ from mynode.base.security.keyring import Keyring
 from mynode.base.security.roster import FOUNDER
 from mynode.config import NodeConfig
 from mynode.listener.port import serve
+from mynode.loop.poller import current_poller
 from mynode.node.caches import adapt_caches, keep_account
 from mynode.node.faults import BreakableTransport, Breaker
 from mynode.node.files import NodeFiles, open_files
@@ -42,7 +42,6 @@ from mynode.rpc.bridge import open_bridge
 from mynode.rpc.joining import check_cluster
 from mynode.rpc.peer import GrpcPeerTransport
 lazy from mynode.node.workers.forking import ForkServer
-lazy from mynode.node.workers.load import BusyClock
 lazy from mynode.node.workers.pool import WorkerSetup
 lazy from mynode.observability.spans import export_spans
 
@@ -173,8 +172,8 @@ def timeouts_of(config: NodeConfig) -> Timeouts:
 
 
 def _worker_setup(config: NodeConfig, forks: ForkServer, token: ClusterToken | None) -> WorkerSetup:
-    trio.lowlevel.add_instrument(busy := BusyClock())
-    return WorkerSetup(forks.count, forks, busy.busy_s, config.hang_timeout_s or inf, token, connections_per_protocol())
+    busy_s = current_poller().loop_watch.busy_s
+    return WorkerSetup(forks.count, forks, busy_s, config.hang_timeout_s or inf, token, connections_per_protocol())
 
 
 def _announce(config: NodeConfig, files: NodeFiles, forks: ForkServer | None) -> None:
@@ -236,7 +235,8 @@ async def _run_once(
             members = _first_members(config, advertised, files)
             if config.join and token is not None and not (files.raft_log.last_index or files.former_log.last_index):
                 await check_cluster(config.join, identity, advertised, token, Access(certificates))
-            watch = watch_loop(measures := Measures())
+            trio.lowlevel.add_instrument(watch := current_poller().loop_watch)
+            measures = Measures(wakes=lambda: watch.wakes)
             transport: PeerTransport | None = None
             told_removed = trio.Event()
             if token is not None:

@@ -14,7 +14,6 @@ import trio
 
 from mynode.actors.plumbing.backup_settings import BackupSettings
 from mynode.actors.plumbing.disk_thread import DiskWorker
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.ports import PeerTransport
 from mynode.actors.plumbing.threads import RunBlocking, in_thread
 from mynode.base.frozen import Frozen
@@ -23,6 +22,7 @@ from mynode.base.measures import Measures
 from mynode.base.memory_accounts import MemoryAccount
 from mynode.base.process.memory import ProcessMemory
 from mynode.base.security.keyring import Keyring
+from mynode.loop.dispatcher import Dispatcher
 
 _MONOTONIC: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that also runs while the machine is suspended: CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC on macOS."""

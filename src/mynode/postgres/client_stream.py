@@ -13,7 +13,7 @@ from mynode.actors.plumbing.logins import Caller
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
 from mynode.base.security.certificates import ServerContext
-from mynode.postgres.tls import Tls
+from mynode.loop.tls import Tls
 
 RECEIVE_BYTES: Final = 64 * 1024
 GOODBYE_TIMEOUT_S: Final = 0.5

@@ -12,12 +12,11 @@ import selectors
 from contextvars import copy_context
 from itertools import chain
 
-import trio
-
 from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted, Submitter
 from mynode.base.limits import MAX_SESSIONS
 from mynode.base.log import Log
+from mynode.loop.poller import READABLE, open_poller
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.rounds import Rounds
 from mynode.session.api import StatementReply, StatementRequest
@@ -65,9 +64,12 @@ class Switchboard:
     async def run(self) -> None:
         """Run until cancelled, which must not be before the callers of `serve` are."""
         try:
-            async with trio.open_nursery() as nursery:
-                nursery.start_soon(self._read)
-                await self._inbox.serve(self._write_all)
+            async with open_poller(self._inbox.dispatcher) as poller:
+                poller.watch(self._selector.fileno(), READABLE, self._read)
+                try:
+                    await self._inbox.serve(self._write_all)
+                finally:
+                    poller.forget(self._selector.fileno(), READABLE)
         finally:
             self._inbox.close()
             for line in list(self._lines):
@@ -103,27 +105,23 @@ class Switchboard:
             line.connection.diversion = None
             line.back.answer(True)
 
-    async def _read(self) -> None:
-        selector, descriptor = self._selector, self._selector.fileno()
-        while True:
-            await trio.lowlevel.wait_readable(descriptor)
-            answers: list[tuple[Line, bytes]] = []
-            ready = selector.select(0)
-            while ready:
-                for key, _ in ready:
-                    line: Line = key.data
-                    if line.is_running or (request := self._begin(line, line.stream.receive_nowait())) is None:
-                        self.recall(line)
-                    elif isinstance(request, bytes):
-                        answers.append((line, request))
-                    else:
-                        self._statements.append((line.connection, request))
-                # Reading several took long enough for more to arrive. This ends, as no line is read twice.
-                ready = selector.select(0) if len(ready) > 1 else []
-            for line, answer in answers:
-                self._send(line, answer)
-            with self._inbox.dispatcher:
-                self._submit()
+    def _read(self) -> None:
+        selector, answers = self._selector, list[tuple[Line, bytes]]()
+        ready = selector.select(0)
+        while ready:
+            for key, _ in ready:
+                line: Line = key.data
+                if line.is_running or (request := self._begin(line, line.stream.receive_nowait())) is None:
+                    self.recall(line)
+                elif isinstance(request, bytes):
+                    answers.append((line, request))
+                else:
+                    self._statements.append((line.connection, request))
+            # Reading several took long enough for more to arrive. This ends, as no line is read twice.
+            ready = selector.select(0) if len(ready) > 1 else []
+        for line, answer in answers:
+            self._send(line, answer)
+        self._submit()
 
     def _submit(self) -> None:
         if self._statements:

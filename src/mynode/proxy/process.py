@@ -23,6 +23,7 @@ from mynode.base.security.access import Access, Target, parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.listener.http import serve_request
 from mynode.listener.port import Port, listen
+from mynode.loop.poller import current_poller, open_poller
 from mynode.observability.logging import configure_logging
 from mynode.proxy.freed_memory import return_freed_memory
 from mynode.proxy.monitoring import respond
@@ -30,7 +31,7 @@ from mynode.proxy.passing import PassedConnections
 from mynode.proxy.remembered import Remembered
 from mynode.proxy.server import PATIENCE_S, open_proxy
 from mynode.proxy.upstream import DEFAULT_ROUTE, Route
-from mynode.rpc.bridge import current_dispatcher, open_bridge
+from mynode.rpc.bridge import open_bridge
 from mynode.rpc.channel import GrpcTransport
 from mynode.rpc.methods import RELAY
 
@@ -139,7 +140,7 @@ async def run_proxy(
             certificates=config.certificates,
             allows_plain=config.allows_plain,
             max_clients=connections_per_protocol(),
-            dispatcher=current_dispatcher(),
+            dispatcher=current_poller().dispatcher,
         ) as proxy:
             http = partial(serve_request, respond=partial(respond, proxy))
             port = Port(None, proxy, http, config.certificates, allows_plain=config.allows_plain)
@@ -193,7 +194,7 @@ async def _run_until_stopped(config: ProxyConfig, follow_stdin: bool) -> None:
         nursery.cancel_scope.cancel()
 
     with trio.open_signal_receiver(signal.SIGTERM, signal.SIGINT) as signals:
-        async with open_bridge(), trio.open_nursery() as nursery:
+        async with open_poller(owns_process=True), open_bridge(), trio.open_nursery() as nursery:
             await nursery.start(partial(run_proxy, config, memory=process_memory()))
             if follow_stdin:
                 nursery.start_soon(wait_for_end_of_input)

@@ -10,7 +10,6 @@ from typing import Final, override
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import ALL_JOURNALS_BYTES, MAX_CONNECTIONS, MAX_PROXY_BYTES
@@ -20,6 +19,7 @@ from mynode.client.journal import Budget
 from mynode.client.nodes import Counters, MakeTransport, NodeSet
 from mynode.client.options import ClientOptions
 from mynode.client.transport import Transport
+from mynode.loop.dispatcher import Dispatcher
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.login import log_in

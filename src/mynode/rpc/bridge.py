@@ -23,11 +23,12 @@ from typing import Any, NoReturn
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.threads import NoThreadError
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
+from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.poller import Poller, open_poller
 from mynode.rpc.loop import Running, TrioDrivenLoop
 
 log = Log(__name__)
@@ -40,8 +41,8 @@ class _Bridge(TrioDrivenLoop):
     Its tasks are shielded, because the block of `open_bridge` still needs them to clean up after it was cancelled.
     """
 
-    def __init__(self, nursery: trio.Nursery) -> None:
-        super().__init__(nursery)
+    def __init__(self, nursery: trio.Nursery, poller: Poller) -> None:
+        super().__init__(poller)
         self.nursery = nursery
         self.token = trio.lowlevel.current_trio_token()
         self.trio_tasks: set[_TrioTask[Any]] = set()
@@ -96,8 +97,8 @@ async def open_bridge() -> AsyncIterator[Dispatcher]:
     if outer is not None and outer.token is trio.lowlevel.current_trio_token() and not outer.has_ended.is_set():
         yield outer.dispatcher
         return
-    async with trio.open_nursery() as nursery:
-        bridge = _Bridge(nursery)
+    async with open_poller() as poller, trio.open_nursery() as nursery:
+        bridge = _Bridge(nursery, poller)
         _current.set(bridge)
         nursery.start_soon(bridge.run)
         try:
@@ -107,9 +108,9 @@ async def open_bridge() -> AsyncIterator[Dispatcher]:
             _current.set(outer)
 
 
-def current_dispatcher() -> Dispatcher:
-    """What the enclosing `open_bridge` has yielded."""
-    return _bridge().dispatcher
+def current_loop() -> TrioDrivenLoop:
+    """The loop of the enclosing `open_bridge`."""
+    return _bridge()
 
 
 def as_asyncio() -> Running:

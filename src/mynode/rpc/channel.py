@@ -8,16 +8,16 @@ from functools import partial
 from itertools import chain
 from typing import Final
 
-from mynode.actors.plumbing.mailbox import Wait
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError
 from mynode.base.limits import KIB, MAX_APPEND_BYTES
 from mynode.base.security.access import PLAIN, Access
 from mynode.base.sql_errors import SqlError
+from mynode.loop.dispatcher import Wait
+from mynode.loop.poller import current_poller
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.rpc.batches import pack_batches
-from mynode.rpc.bridge import current_dispatcher
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.methods import ROAM, Method
@@ -75,7 +75,7 @@ class GrpcSessionStream:
         self._refused: list[StatementReply] = []
         self._call = call
         self._resources = resources
-        self.dispatcher = current_dispatcher()
+        self.dispatcher = current_poller().dispatcher
 
     @property
     def direct(self) -> GrpcSessionStream:

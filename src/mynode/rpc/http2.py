@@ -42,7 +42,7 @@ from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.process.forks import keep_from_children
 from mynode.base.security.cluster_token import Greeting
-from mynode.rpc.bridge import as_asyncio
+from mynode.rpc.bridge import as_asyncio, current_loop
 from mynode.rpc.direct import DirectBuffer, PlainFrames, buffer_of, check_size
 from mynode.rpc.internals import (
     GracefulH2Connection,
@@ -65,14 +65,8 @@ CALL_BYTES: Final = 16 * KIB
 """The measured memory of a call that has just begun."""
 MIN_KEPT_BYTES: Final = 5 * CALL_BYTES
 """The total of all connections is checked only when a connection holds more than this."""
-HANDSHAKE_TIMEOUT_S: Final = 10.0
-"""The time limit for a TLS handshake."""
 PING: Final = b"mynode??"
 """A ping has exactly eight bytes."""
-READ_BYTES: Final = 64 * KIB
-"""The size of a read. With asyncio's 256 KiB, malloc maps and unmaps memory with each read."""
-WRITE_BUFFER_BYTES: Final = 1 * MIB
-"""Writers wait while more than this many bytes are unsent."""
 
 CONFIGURATION: Final = configuration(WINDOW_BYTES)
 _CLOSED: Final = "the connection was closed"
@@ -115,11 +109,6 @@ class BoundedStream(Stream):
         return await super().recv_data(size)
 
 
-class _ClosedTransport(asyncio.Transport):
-    def close(self) -> None:
-        """It is closed already."""
-
-
 class BoundedConnection(Connection):
     """A connection that measures the memory of its calls, and knows whether its caller has the cluster's token.
 
@@ -155,12 +144,6 @@ class BoundedConnection(Connection):
         if not self.is_closing():
             http2_of(self).close_connection()
             self.flush()
-
-    def close(self) -> None:
-        """Close the transport only once. After a second time, each write to a TLS transport raises AttributeError."""
-        if hasattr(self, "_transport") and self._transport.is_closing():
-            self._transport = _ClosedTransport()
-        super().close()
 
     def ack(self, stream_id: int, size: int) -> None:
         if not self.is_closing():
@@ -319,7 +302,8 @@ class BoundedProtocol(H2Protocol):
         self._transport: asyncio.Transport | None = None
         self._silent_rounds = 0
         self._timer: asyncio.TimerHandle | None = None
-        self.closed: asyncio.Future[None] = asyncio.get_running_loop().create_future()
+        self._loop = current_loop()
+        self.closed: asyncio.Future[None] = self._loop.create_future()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
         """Like grpclib's method, but with the classes of this module, larger frames, and a limit for connections."""
@@ -337,9 +321,6 @@ class BoundedProtocol(H2Protocol):
         )
         # Otherwise h2 would accept long frames only after the read in which our settings are acknowledged.
         http2.max_inbound_frame_size = HTTP2_FRAME_BYTES
-        if hasattr(transport, "max_size"):
-            transport.max_size = READ_BYTES
-        self._transport.set_write_buffer_limits(high=WRITE_BUFFER_BYTES)
         self.connection = BoundedConnection(http2, self._transport, config=self.config)
         self.processor = TolerantProcessor(self.handler, self.connection)
         self._plain_frames = PlainFrames(self.processor)
@@ -353,27 +334,36 @@ class BoundedProtocol(H2Protocol):
         return -1 if socket is None else int(socket.fileno())
 
     def data_received(self, data: bytes) -> None:
-        """Handle received bytes. Errors close only this connection."""
+        """Handle received bytes. Errors close only this connection. Plain frames need no pass of asyncio's loop."""
+        self._silent_rounds, connection = 0, self.connection
+        try:
+            rest = self._plain_frames.receive(data)
+        except Exception as error:
+            return self._fail(error)
+        if rest or connection.kept_bytes > MIN_KEPT_BYTES or not connection.write_ready.is_set():
+            self._loop.run_now(partial(self._feed, rest))
+
+    def _feed(self, data: bytes) -> None:
         if self.connection.is_closing():
             return
-        self._silent_rounds = 0
         try:
-            data = self._plain_frames.receive(data)
-            if not data and self.connection.kept_bytes <= MIN_KEPT_BYTES and self.connection.write_ready.is_set():
-                return
             for event in self.connection.feed(data):
                 self.processor.process(event)
             if not self.connection.is_closing():
                 self.connection.flush()
-        except (ProtocolError, UnicodeError) as error:
+        except Exception as error:
+            self._fail(error)
+        else:
+            self._check_bounds()
+
+    def _fail(self, error: Exception) -> None:
+        if isinstance(error, (ProtocolError, UnicodeError)):
             self._log_end("it does not speak HTTP/2", str(error))
             self.connection.flush()
             self.processor.close()
-        except Exception:
-            log.exception("connection closed", reason="internal error")
-            self.abort()
         else:
-            self._check_bounds()
+            log.error("connection closed", reason="internal error", exc_info=error)
+            self.abort()
 
     def _check_bounds(self) -> None:
         if self._transport is None or self.connection.is_closing():
@@ -462,12 +452,7 @@ class BoundedServer(Server):
 
     async def accept(self, connection: socket.socket, context: ssl.SSLContext | None) -> None:
         """Serve a connection that was already accepted, with TLS if there is a context."""
-        await asyncio.get_running_loop().connect_accepted_socket(
-            self._protocol_factory,
-            connection,
-            ssl=context,
-            ssl_handshake_timeout=None if context is None else HANDSHAKE_TIMEOUT_S,
-        )
+        await asyncio.get_running_loop().connect_accepted_socket(self._protocol_factory, connection, ssl=context)
 
     async def stop(self, flush_timeout_s: float) -> None:
         """Cancel all calls and close all connections, after their last bytes are sent or after the timeout."""

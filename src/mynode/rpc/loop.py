@@ -1,12 +1,12 @@
 """An asyncio event loop that Trio drives, so that grpclib runs in the node's one thread.
 
-It is the standard library's selector loop, with its transports, TLS and timers, but it never blocks. Trio waits for it,
-and runs its callbacks whenever it has work:
+It is the standard library's selector loop, but it never blocks, and has the transports of `rpc.transport`. Trio waits
+for it, and runs its callbacks whenever it has work:
 
 | work                   | how Trio notices                                                        |
 |------------------------|-------------------------------------------------------------------------|
-| a socket is ready      | the loop's selector has a Trio task that waits for it                   |
-| a callback from that   | the same task runs it at once                                           |
+| a socket is ready      | the poller watches it (`mynode.loop.poller`)                            |
+| a callback from that   | the poller's task runs it at once                                       |
 | any other callback     | `call_soon` wakes a sleeping task                                       |
 | a timer                | `call_at` moves the deadline of that task                               |
 
@@ -20,49 +20,42 @@ from __future__ import annotations
 import asyncio
 import math
 import selectors
+import socket
+import ssl
 import sys
 from _asyncio import _get_running_loop, _set_running_loop  # trio-asyncio replaces one of those in `asyncio`
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, MutableMapping
+from contextlib import suppress
 from contextvars import Context
-from typing import Any, Final
+from functools import partial
+from typing import Any
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Dispatcher
+from mynode.loop.poller import READABLE, WRITABLE, Poller
+from mynode.loop.tls import Tls
+from mynode.rpc.transport import PolledTransport
 
-_WAITS: Final = {selectors.EVENT_READ: trio.lowlevel.wait_readable, selectors.EVENT_WRITE: trio.lowlevel.wait_writable}
 
+class _PolledSelector(selectors.SelectSelector):
+    """Lets the poller run the loop's callback for each registered event; `select` finds nothing."""
 
-class _TrioSelector(selectors.SelectSelector):
-    """Has a Trio task for each registered event, which runs the loop's callback for it; `select` finds nothing.
-
-    Reporting the event to the loop instead would cost a whole iteration for each read.
-    """
-
-    def __init__(self, nursery: trio.Nursery, loop: TrioDrivenLoop) -> None:
+    def __init__(self, poller: Poller, loop: TrioDrivenLoop) -> None:
         super().__init__()
-        self._nursery = nursery
-        self._loop = loop
-        self._keys: dict[int, selectors.SelectorKey] = {}
-        self._scopes: dict[int, list[trio.CancelScope]] = {}
+        self._poller, self._loop = poller, loop
 
     def register(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
         key = super().register(fileobj, events, data)
-        self._keys[key.fd] = key
-        scopes = self._scopes[key.fd] = []
-        for event in _WAITS:
-            if events & event:
-                scopes.append(trio.CancelScope(shield=True))
-                self._nursery.start_soon(self._watch, key, event, scopes[-1])
+        for event, handle in zip((READABLE, WRITABLE), key.data, strict=True):
+            if handle is not None:
+                self._poller.watch(key.fd, event, partial(self._loop.run_now, handle._run))
         return key
 
     def unregister(self, fileobj: Any) -> selectors.SelectorKey:
-        """Trio forgets the descriptor at once, so the caller may close it."""
         key = super().unregister(fileobj)
-        del self._keys[key.fd]
-        for scope in self._scopes.pop(key.fd):
-            scope.cancel()
+        self._poller.forget(key.fd, READABLE)
+        self._poller.forget(key.fd, WRITABLE)
         return key
 
     def modify(self, fileobj: Any, events: int, data: Any = None) -> selectors.SelectorKey:
@@ -73,21 +66,9 @@ class _TrioSelector(selectors.SelectSelector):
         return []
 
     def close(self) -> None:
-        for descriptor in list(self._scopes):
+        for descriptor in list(self.get_map()):
             self.unregister(descriptor)
         super().close()
-
-    # Ctrl-C must not interrupt asyncio within a callback; Trio raises it in the program's main task instead.
-    @trio.lowlevel.enable_ki_protection
-    async def _watch(self, key: selectors.SelectorKey, event: int, scope: trio.CancelScope) -> None:
-        wait, descriptor = _WAITS[event], key.fd
-        reader, writer = key.data
-        handle = reader if event == selectors.EVENT_READ else writer
-        with scope:
-            while self._keys.get(descriptor) is key:
-                await wait(descriptor)
-                if self._keys.get(descriptor) is key:
-                    self._loop.iterate(handle)
 
 
 class Running:
@@ -124,18 +105,17 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
     # The private parts of the base class that are used here. The tests of the bridge fail if one of them changes.
     _ready: deque[asyncio.Handle]
     _scheduled: list[asyncio.TimerHandle]
-    _transports: Mapping[int, asyncio.Transport]
+    _transports: MutableMapping[int, asyncio.Transport]
     _run_once: Callable[[], None]
 
-    def __init__(self, nursery: trio.Nursery) -> None:
-        """The tasks that wait for sockets run in `nursery`, shielded, until the loop is closed."""
-        self.dispatcher = Dispatcher()
+    def __init__(self, poller: Poller) -> None:
+        self._poller, self.dispatcher = poller, poller.dispatcher
         self._clock = trio.lowlevel.current_clock()
         self._sleep = trio.CancelScope()
         self._idle = trio.lowlevel.ParkingLot()
         self._running = Running(self)
         self._is_driven = self._is_iterating = False
-        super().__init__(_TrioSelector(nursery, self))
+        super().__init__(_PolledSelector(poller, self))
 
     @trio.lowlevel.enable_ki_protection
     async def drive(self) -> None:
@@ -149,22 +129,23 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
                             await trio.lowlevel.checkpoint()
                         else:
                             await self._idle.park()
-                        self.iterate()
-                self.iterate()
+                        self.run_now(self._run_once)
+                self.run_now(self._run_once)
         finally:
             self._is_driven = False
 
-    def iterate(self, event: asyncio.Handle | None = None) -> None:
-        """Run one iteration of the loop. With the callback of a socket, run that, and the iteration only if needed.
+    def run_now(self, callback: Callable[[], None]) -> None:
+        """Run a callback as one of the loop, and then those that it has scheduled.
 
-        The actors to which the callbacks have posted take their turns at its end.
+        The actors to which they have posted take their turns at the end.
         """
+        if self._is_iterating:
+            return callback()
         self._is_iterating = True
         try:
             with self.dispatcher, self._running:
-                if event is not None:
-                    event._run()
-                if event is None or self._ready:
+                callback()
+                if self._ready and callback != self._run_once:
                     self._run_once()
         finally:
             self._is_iterating = False
@@ -179,8 +160,7 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
             await asyncio.wait(tasks)
         await self._run_out_of_callbacks()
         for transport in list(self._transports.values()):
-            if transport.get_protocol() is not None:
-                transport.abort()
+            transport.abort()
         await self._run_out_of_callbacks()
 
     async def _run_out_of_callbacks(self) -> None:
@@ -188,6 +168,36 @@ class TrioDrivenLoop(asyncio.SelectorEventLoop):
             await asyncio.sleep(0)
 
     # --- what differs from the base class ----------------------------------------------------------------------------
+
+    def _make_socket_transport(
+        self,
+        connection: socket.socket,
+        protocol: asyncio.Protocol,
+        waiter: asyncio.Future[None],
+        tls: Tls | None = None,
+        *,
+        context: Context,
+        **_: object,
+    ) -> asyncio.Transport:
+        with suppress(OSError):  # The other side has left already, which the first read reports.
+            connection.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+        transport = PolledTransport(self, self._poller, connection, protocol, waiter, tls)
+        self._transports[connection.fileno()] = transport
+        return transport
+
+    def _make_ssl_transport(
+        self,
+        connection: socket.socket,
+        protocol: asyncio.Protocol,
+        tls_context: ssl.SSLContext,
+        waiter: asyncio.Future[None],
+        *,
+        server_hostname: str | None,
+        context: Context,
+        **_: object,
+    ) -> asyncio.Transport:
+        tls = Tls(tls_context, server_hostname or None)
+        return self._make_socket_transport(connection, protocol, waiter, tls, context=context)
 
     def time(self) -> float:
         """Trio's time."""

@@ -9,10 +9,10 @@ from typing import Final
 import trio
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.mailbox import Wait
 from mynode.actors.plumbing.relay import Relay
 from mynode.base.errors import ShuttingDownError
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, MIB
+from mynode.loop.dispatcher import Wait
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.rpc.batches import pack_batch, pack_batches
 from mynode.rpc.bridge import in_asyncio, in_trio

@@ -14,7 +14,7 @@ import trio
 
 import mynode
 from benches.counting import Counts
-from mynode.actors.plumbing.mailbox import Dispatcher
+from mynode.loop.dispatcher import Dispatcher
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
 from mynode.proxy import Route, open_proxy

@@ -13,7 +13,7 @@ from msgspec import Struct
 from trio_util import AsyncValue
 
 from mynode.actors.plumbing.commit_delay import CommitDelay
-from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Wait
+from mynode.actors.plumbing.mailbox import Forwarded, Inbox
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.protocol import BatcherMessage, FrontMessage, Jobs, SessionsWait, WakeUp
 from mynode.actors.shared.alarms import Alarms
@@ -24,6 +24,7 @@ from mynode.base.errors import MyNodeError, OutcomeUnknownError
 from mynode.base.ids import NodeId, ProposalId, Term
 from mynode.base.limits import BATCH_TRIES, MAX_SESSIONS
 from mynode.base.pausing import Pause, paced
+from mynode.loop.dispatcher import Wait
 from mynode.machine.outcomes import Committed, Outcome, may_commit_later
 from mynode.mvcc.locks import NOWAIT
 from mynode.mvcc.view import ReadView

@@ -1,4 +1,4 @@
-"""Where the raft log's appends run. An append begins without a task switch, and its end takes only one.
+"""Where the raft log's appends run. Neither the beginning nor the end of an append takes a task switch.
 
 With `trio.to_thread`, `simple-update:1` takes about a tenth more processor time (benches/postgres.py).
 """
@@ -11,26 +11,31 @@ from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from queue import SimpleQueue
-from typing import Protocol
+from typing import Protocol, TypeAlias
 
 import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.threads import RunBlocking
+from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.poller import READABLE, open_poller
+
+Ended: TypeAlias = Callable[[BaseException | None], None]
+"""Gets the exception of a job, if it has failed."""
 
 
 class DiskWorker(Protocol):
-    """Runs one job at a time. One task calls `wait` again and again, also before the next job has started."""
+    """Runs one job at a time."""
 
     def start(self, job: Callable[[], object]) -> None:
-        """Begin a job, after `wait` has returned for the last one."""
+        """Begin a job, after the last one has ended."""
 
-    async def wait(self) -> None:
-        """Wait for the end of the next job, and raise its exception if it has failed."""
+    async def run(self, ended: Ended, dispatcher: Dispatcher) -> None:
+        """Report the end of each job, until cancelled. `ended` may be called in a block of the dispatcher."""
 
 
 class WaitingWorker:
-    """A `DiskWorker` that runs each job in `wait`. The simulation uses it."""
+    """A `DiskWorker` that runs each job in `run`. The simulation uses it."""
 
     def __init__(self, run_blocking: RunBlocking) -> None:
         self._run_blocking = run_blocking
@@ -40,9 +45,15 @@ class WaitingWorker:
         """See `DiskWorker`."""
         self._jobs.post(job)
 
-    async def wait(self) -> None:
+    async def run(self, ended: Ended, dispatcher: Dispatcher) -> None:
         """See `DiskWorker`."""
-        await self._run_blocking(*await self._jobs.drain())
+        while True:
+            try:
+                await self._run_blocking(*await self._jobs.drain())
+            except Exception as error:
+                ended(error)
+            else:
+                ended(None)
 
 
 class _Thread:
@@ -55,6 +66,9 @@ class _Thread:
         self._thread = threading.Thread(target=self._work, name="raft log")
         self._thread.start()
 
+    def start(self, job: Callable[[], object]) -> None:
+        self._jobs.put(job)
+
     def _work(self) -> None:
         while (job := self._jobs.get()) is not None:
             try:
@@ -64,14 +78,17 @@ class _Thread:
             del job  # It holds the entries.
             os.write(self._tell_done, b".")
 
-    def start(self, job: Callable[[], object]) -> None:
-        self._jobs.put(job)
+    async def run(self, ended: Ended, dispatcher: Dispatcher) -> None:
+        def read() -> None:
+            os.read(self._done, 1)
+            ended(self._errors.pop() if self._errors else None)
 
-    async def wait(self) -> None:
-        await trio.lowlevel.wait_readable(self._done)
-        os.read(self._done, 1)
-        if self._errors:
-            raise self._errors.pop()
+        async with open_poller(dispatcher) as poller:
+            poller.watch(self._done, READABLE, read)
+            try:
+                await trio.sleep_forever()
+            finally:
+                poller.forget(self._done, READABLE)
 
     def close(self) -> None:
         self._jobs.put(None)
@@ -82,7 +99,7 @@ class _Thread:
 
 @contextmanager
 def disk_thread() -> Iterator[DiskWorker]:
-    """A worker with a thread of its own. Leaving the block waits for its last job."""
+    """A worker with a thread of its own, whose ends the poller reports. Leaving the block waits for its last job."""
     thread = _Thread()
     try:
         yield thread

@@ -1,61 +1,20 @@
 """How actors communicate: `Inbox`, a bounded queue of messages, and `Reply`, which carries one answer back.
 
-A task switch costs more than most messages do. So an actor that need not wait handles its messages in a synchronous
-function, its *turn*, and a `Dispatcher` runs the turns in whichever task has caused them:
-
-    a socket's reader:  read ─► post ─► raft's turn ─► state_machine's turn ─► rpc_front's turn ─► write
+An actor that need not wait handles its messages in turns; see `mynode.loop.dispatcher`.
 """
 
 from __future__ import annotations
 
-from collections import deque
-from collections.abc import Awaitable, Callable
+from collections.abc import Callable
 from contextvars import copy_context
 from copy import copy
-from typing import Any, Final, TypeAlias
+from typing import Any
 
 import trio
 
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import invariant, unreachable
-
-MOST_TURNS: Final = 64
-"""After so many turns in one task, the event loop serves the network before the actors continue."""
-
-Wait: TypeAlias = Callable[[], Awaitable[object]]
-"""What a turn leaves to its actor's own task."""
-
-
-class Dispatcher:
-    """Runs the turns of the actors that share it. There is one for each node.
-
-    A task that posts messages does so in a `with` block of the dispatcher, which must not contain an `await`. When the
-    outermost block ends, that task runs the turns that have become due, and those that they cause, in this order. A
-    message that is posted outside any block wakes the receiver's own task, which then does the same.
-
-    Invariants: turns never nest. Outside a block, no turn is due.
-    """
-
-    __slots__ = ("depth", "due")
-
-    def __init__(self) -> None:
-        self.depth = 0
-        self.due: deque[_Owner[Any]] = deque()
-
-    def __enter__(self) -> None:
-        self.depth += 1
-
-    def __exit__(self, *_: object) -> None:
-        try:
-            if self.depth == 1 and (due := self.due):
-                for _turn in range(MOST_TURNS):
-                    due.popleft().take_turn()
-                    if not due:
-                        return
-                while due:
-                    due.popleft().hand_over(trio.lowlevel.checkpoint)
-        finally:
-            self.depth -= 1
+from mynode.loop.dispatcher import Dispatcher, Wait, after_next_poll
 
 
 class _Owner[T]:
@@ -88,6 +47,8 @@ class _Owner[T]:
                     self._wait = None
         finally:
             self.is_idle = False
+            if dispatcher.next_poll and self in dispatcher.next_poll:
+                dispatcher.next_poll.remove(self)
             if self._failure is not None:
                 raise self._failure
 
@@ -104,12 +65,15 @@ class _Owner[T]:
             wait = self._context.run(self._turn, inbox.clear())
         except BaseException as error:  # It must end the actor, not the task that happens to run the turn.
             self._failure, wait = error, trio.lowlevel.checkpoint
-        if wait is not None:
-            self.hand_over(wait)
-        elif inbox.waiting:
-            inbox.dispatcher.due.append(self)
+        if wait is None:
+            if inbox.waiting:
+                inbox.dispatcher.due.append(self)
+            else:
+                self.is_idle = True
+        elif wait is after_next_poll and inbox.dispatcher.next_poll is not None:
+            inbox.dispatcher.next_poll.append(self)
         else:
-            self.is_idle = True
+            self.hand_over(wait)
 
     def hand_over(self, wait: Wait) -> None:
         self._wait = wait

@@ -16,7 +16,6 @@ from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
 from msgspec import Meta
 
 from mynode.actors.plumbing.cluster_messages import ClusterMessage
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.room import Room
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
@@ -24,6 +23,7 @@ from mynode.base.ids import Incarnation, LogIndex, NodeId, ProposalId, SessionId
 from mynode.base.measures import Measures
 from mynode.base.security.roster import Roster
 from mynode.base.versions import FORMAT
+from mynode.loop.dispatcher import Dispatcher
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
 from mynode.raft.messages import Message

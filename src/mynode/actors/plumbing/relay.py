@@ -20,7 +20,7 @@ import trio
 
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.logins import Caller, Login, Logins
-from mynode.actors.plumbing.mailbox import Dispatcher, Inbox
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import Diversion
 from mynode.actors.plumbing.workers import (
     Branches,
@@ -35,6 +35,7 @@ from mynode.base.limits import (
     MAX_SESSIONS,
     MAX_UNREAD_NOTIFICATION_BYTES,
 )
+from mynode.loop.dispatcher import Dispatcher
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.relation.roles import Roles, id_of
 from mynode.session.api import (

@@ -40,7 +40,6 @@ from collections import deque
 from collections.abc import Callable
 from math import inf
 from sys import maxsize
-from time import perf_counter
 from typing import Final
 
 import trio
@@ -48,15 +47,12 @@ import trio
 from mynode.base.errors import QueryMemoryError
 from mynode.base.invariant import invariant
 from mynode.base.limits import KIB, MAX_QUERY_BYTES, MIB
-from mynode.base.measures import Measures
 from mynode.base.memory_accounts import MemoryAccount
 from mynode.base.process.memory import ProcessMemory
 
 SMALL_BYTES: Final = 256 * KIB
 """The reserve has room for a thousand statements of this size."""
 PATIENCE_S: Final = 5.0
-BUSY_S: Final = 0.01
-"""If the event loop has not served the network for this long, new statements must also wait for a turn."""
 TIDY_INTERVAL_S: Final = 10.0
 LEAP_BYTES: Final = 16 * MIB
 LEAPS_AHEAD: Final = 3
@@ -75,30 +71,6 @@ NEXT_STATEMENT_S: Final = 0.0009
 """How soon a busy client sends its next statement. The event loop rounds its waits up to milliseconds."""
 ANSWER_S: Final = 0.01
 """How soon a short statement gets its fresh view or its commit, unless something is wrong."""
-
-
-class LoopWatch(trio.abc.Instrument):
-    """Notes when the event loop last served the network."""
-
-    def __init__(self, measures: Measures) -> None:
-        self._measures = measures
-        self._looked_s = perf_counter()
-
-    def after_io_wait(self, timeout: float) -> None:
-        """Called by Trio after each wait for I/O."""
-        self._measures.wakes += 1
-        self._looked_s = perf_counter()
-
-    def is_busy(self) -> bool:
-        """Whether the network was last served more than `BUSY_S` ago."""
-        return perf_counter() - self._looked_s > BUSY_S
-
-
-def watch_loop(measures: Measures) -> LoopWatch:
-    """Watch the running event loop."""
-    watch = LoopWatch(measures)
-    trio.lowlevel.add_instrument(watch)
-    return watch
 
 
 class Seat:

@@ -14,10 +14,11 @@ from typing import Any, Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Dispatcher, Inbox, Reply, Wait
+from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ShuttingDownError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import KIB
+from mynode.loop.dispatcher import Dispatcher, Wait
 from mynode.mvcc.view import ReadView
 
 _RECEIVE_BYTES: Final = 256 * KIB

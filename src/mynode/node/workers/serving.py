@@ -9,12 +9,10 @@ import trio
 
 from mynode.actors.plumbing.logins import Logins
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.actors.shared.scheduler import watch_loop
 from mynode.base.disk import File
 from mynode.base.disk.real import RealDisk
 from mynode.base.invariant import unreachable
 from mynode.base.limits import WORK_BYTES
-from mynode.base.measures import Measures
 from mynode.base.memory_accounts import MemoryAccount, MemoryAccounts
 from mynode.base.process.memory import process_memory
 from mynode.base.process.open_files import connections_per_protocol
@@ -22,12 +20,12 @@ from mynode.base.security.cluster_token import ClusterToken
 from mynode.base.security.keyring import Keyring
 from mynode.config import NodeConfig
 from mynode.listener.port import Port
+from mynode.loop.poller import Poller, open_poller
 from mynode.node.caches import adapt_caches, keep_account
 from mynode.node.running import find_certificates, timeouts_of
 from mynode.node.sql_half import SessionLimits
 from mynode.node.surroundings import Surroundings
 from mynode.node.workers.link import SocketWire
-from mynode.node.workers.load import BusyClock
 from mynode.node.workers.worker import Berth, Worker, receive_hello, telling_of_damage
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.switchboard import Switchboard
@@ -42,8 +40,20 @@ async def serve_as_worker(
     feed: File,
 ) -> None:
     """Run a worker until the core has gone; see `RunWorker`."""
-    trio.lowlevel.add_instrument(busy := BusyClock())
-    watch = watch_loop(measures := Measures())
+    async with open_poller(owns_process=True) as poller:
+        await _work(config, accounts, number, messages, clients, feed, poller)
+
+
+async def _work(
+    config: NodeConfig,
+    accounts: MemoryAccounts,
+    number: int,
+    messages: socket.socket,
+    clients: socket.socket,
+    feed: File,
+    poller: Poller,
+) -> None:
+    trio.lowlevel.add_instrument(watch := poller.loop_watch)
     account = MemoryAccount(accounts, number)
     berth = Berth(
         NodeIdentity(config.cluster_id, config.node_id),
@@ -51,9 +61,9 @@ async def serve_as_worker(
         SocketWire(messages),
         feed,
         RealDisk(config.data_dir),
-        Surroundings(memory=process_memory(), account=account, is_busy=watch.is_busy, measures=measures),
+        Surroundings(memory=process_memory(), account=account, is_busy=watch.is_busy, dispatcher=poller.dispatcher),
         SessionLimits(timeouts_of(config), account.part_bytes, WORK_BYTES),
-        busy.busy_s,
+        watch.busy_s,
     )
     try:
         hello = await receive_hello(berth.wire)

@@ -9,11 +9,11 @@ from typing import Final
 import trio
 
 from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.space import DiskSpace, Measurement
 from mynode.base.limits import MAX_MESSAGE_BYTES, MIB
 from mynode.base.log import Log
 from mynode.base.memory_shares import MemoryShares
+from mynode.loop.dispatcher import Dispatcher
 from mynode.node.sql_half import SqlHalf
 from mynode.node.workers.branches import Trunk, shed_sessions
 from mynode.node.workers.deputy import Deputy

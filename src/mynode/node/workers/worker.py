@@ -15,7 +15,7 @@ import trio
 
 from mynode.actors.plumbing.lock_service import search_load
 from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.mailbox import Inbox, Reply, Wait
+from mynode.actors.plumbing.mailbox import Inbox, Reply
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.actors.plumbing.published import Published, PublishedRaft
 from mynode.actors.plumbing.relay import PINGS_PER_REPORT, Relay
@@ -33,6 +33,7 @@ from mynode.base.errors import CorruptionError, MyNodeError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.ids import NodeId
 from mynode.base.invariant import unreachable
+from mynode.loop.dispatcher import Wait
 from mynode.machine.machine import Machine
 from mynode.mvcc.view import ReadView
 from mynode.node.sql_half import Core, SessionLimits, SqlHalf

@@ -11,12 +11,12 @@ from typing import Final
 import trio
 from trio_util import AsyncBool
 
-from mynode.actors.plumbing.mailbox import Dispatcher
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.disk import File
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError
 from mynode.base.measures import Measures
+from mynode.loop.dispatcher import Dispatcher
 from mynode.node.sql_half import SessionLimits
 from mynode.node.surroundings import Surroundings
 from mynode.node.workers.follower import PageFileReplacedError

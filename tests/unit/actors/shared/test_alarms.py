@@ -5,12 +5,12 @@ from __future__ import annotations
 import threading
 from functools import partial
 
-import pytest
 import trio
 from trio.testing import MockClock
 
 from mynode.actors.plumbing.disk_thread import disk_thread
 from mynode.actors.shared.alarms import Alarms
+from mynode.loop.dispatcher import Dispatcher
 
 
 async def test_the_last_deadline_that_was_set_counts(autojump_clock: MockClock, nursery: trio.Nursery) -> None:
@@ -31,15 +31,16 @@ async def test_the_last_deadline_that_was_set_counts(autojump_clock: MockClock, 
 
 async def test_the_disk_thread_finishes_a_job_whose_task_was_cancelled() -> None:
     may_finish, finished, threads = threading.Event(), [], []
+    tell, ends = trio.open_memory_channel(1)
     with disk_thread() as worker:
-        worker.start(lambda: 1 / 0)
-        with pytest.raises(ZeroDivisionError):
-            await worker.wait()
-        worker.start(lambda: threads.append(threading.get_ident()))
-        await worker.wait()
-        assert threads not in ([], [threading.get_ident()])
-        worker.start(lambda: finished.append(may_finish.wait()))
-        with trio.move_on_after(0):
-            await worker.wait()
+        async with trio.open_nursery() as nursery:
+            nursery.start_soon(worker.run, tell.send_nowait, Dispatcher())
+            worker.start(lambda: 1 / 0)
+            assert isinstance(await ends.receive(), ZeroDivisionError)
+            worker.start(lambda: threads.append(threading.get_ident()))
+            assert await ends.receive() is None
+            assert threads not in ([], [threading.get_ident()])
+            worker.start(lambda: finished.append(may_finish.wait()))
+            nursery.cancel_scope.cancel()
         may_finish.set()
     assert finished == [True]

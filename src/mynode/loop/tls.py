@@ -1,4 +1,4 @@
-"""The server's side of one TLS connection, without I/O: bytes in, bytes out.
+"""One side of a TLS connection, without I/O: bytes in, bytes out.
 
 `trio.SSLStream` can only be used by a task, and switches tasks several times for each message. A `ssl.SSLSocket` reads
 for as long as a client sends records without data, so that client could stall the node.
@@ -31,9 +31,10 @@ class Tls:
 
     __slots__ = ("_incoming", "_is_open", "_outgoing", "connection", "has_ended")
 
-    def __init__(self, context: ssl.SSLContext) -> None:
+    def __init__(self, context: ssl.SSLContext, server_name: str | None = None) -> None:
+        """A client gives the `server_name` that the certificate must have."""
         self._incoming, self._outgoing = ssl.MemoryBIO(), ssl.MemoryBIO()
-        self.connection = context.wrap_bio(self._incoming, self._outgoing, server_side=True)
+        self.connection = context.wrap_bio(self._incoming, self._outgoing, server_name is None, server_name)
         self.has_ended = self._is_open = False
 
     def shake_hands(self, received: bytes) -> bool:

@@ -6,7 +6,8 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.plumbing.mailbox import MOST_TURNS, Dispatcher, Inbox
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.loop.dispatcher import MOST_TURNS, Dispatcher
 
 
 async def served(nursery, dispatcher, turn, limit=8):
