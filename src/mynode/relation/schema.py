@@ -589,7 +589,7 @@ class Table(Frozen, dict=True):
 
     def numbers_itself(self, column: Column) -> bool:
         """Whether the column is an identity column, or its sequence belongs to this table or to its parent."""
-        owner = column.sequence and column.sequence.belongs_to
+        owner = None if column.sequence is None else column.sequence.belongs_to
         is_own = owner is not None and owner[0] in (self.key, self.partition and self.partition.parent)
         return is_own or column.identity is not Identity.SERIAL
 

@@ -83,7 +83,7 @@ def _check_privilege(context: _Context, sequence_id: int, privileges: str) -> No
     facts, oid = context.unrecorded_facts(), FIRST_OID + sequence_id
     if facts.has_privilege("sequence", None, oid, privileges) is False:
         ((name,),) = context.facts().system_rows("pg_class", "relname", oid)  # The error depends on the whole catalog.
-        raise InsufficientPrivilegeError(f"permission denied for sequence {name}")
+        raise InsufficientPrivilegeError(f"permission denied for sequence {name!s}")
 
 
 def _next_value(context: _Context, of: int | str) -> int:

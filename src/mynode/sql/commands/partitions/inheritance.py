@@ -85,8 +85,8 @@ def inherit(table: Table, names: Container[str] | None, context: ExecutionContex
         columns = named(column.ordinal for column in index.columns if column.expression is None)
         if index.is_primary and index.is_unique:
             name = _free_name(node.table, (), "pkey", context)
-            key = ast.PrimaryKey(next(name), columns, 0, named(index.included))
-            alter(table, [ast.AddConstraint(key, 0)], context)
+            primary = ast.PrimaryKey(next(name), columns, 0, named(index.included))
+            alter(table, [ast.AddConstraint(primary, 0)], context)
         else:
             _add_index(current(table, context), index, parent, context)
     constraints: list[ast.TableConstraint] = []
