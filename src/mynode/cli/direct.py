@@ -13,6 +13,7 @@ from functools import partial
 from pathlib import Path
 from typing import Any, Final, Literal, TypeAlias, get_args
 
+from mynode.base.process.imports import import_lazily
 lazy from mynode.base.address import Address
 lazy from mynode.base.errors import ConfigError
 lazy from mynode.base.process.platforms import require_posix
@@ -35,6 +36,7 @@ OutputFormat: TypeAlias = Literal["table", "csv", "json", "markdown"]
 def node(config: Path | None = None, *, follow_stdin: bool = False) -> None:
     """Run one node, until a signal."""
     require_posix("a node")
+    import_lazily("sqlparse")  # A node uses only its lexer.
     run_node_process(load_config(config), follow_stdin=follow_stdin)
 
 
