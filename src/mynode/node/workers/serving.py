@@ -20,7 +20,7 @@ from mynode.base.security.cluster_token import ClusterToken
 from mynode.base.security.keyring import Keyring
 from mynode.config import NodeConfig
 from mynode.listener.port import Port
-from mynode.loop.poller import Poller, open_poller
+from mynode.loop.poller import open_poller
 from mynode.node.caches import adapt_caches, keep_account
 from mynode.node.running import find_certificates, timeouts_of
 from mynode.node.sql_half import SessionLimits
@@ -41,36 +41,24 @@ async def serve_as_worker(
 ) -> None:
     """Run a worker until the core has gone; see `RunWorker`."""
     async with open_poller(owns_process=True) as poller:
-        await _work(config, accounts, number, messages, clients, feed, poller)
-
-
-async def _work(
-    config: NodeConfig,
-    accounts: MemoryAccounts,
-    number: int,
-    messages: socket.socket,
-    clients: socket.socket,
-    feed: File,
-    poller: Poller,
-) -> None:
-    trio.lowlevel.add_instrument(watch := poller.loop_watch)
-    account = MemoryAccount(accounts, number)
-    berth = Berth(
-        NodeIdentity(config.cluster_id, config.node_id),
-        number,
-        SocketWire(messages),
-        feed,
-        RealDisk(config.data_dir),
-        Surroundings(memory=process_memory(), account=account, is_busy=watch.is_busy, dispatcher=poller.dispatcher),
-        SessionLimits(timeouts_of(config), account.part_bytes, WORK_BYTES),
-        watch.busy_s,
-    )
-    try:
-        hello = await receive_hello(berth.wire)
-    except EOFError:
-        return
-    with telling_of_damage(berth.wire):
-        await _serve(config, Worker(berth, hello), hello.facts.token, account, clients)
+        trio.lowlevel.add_instrument(watch := poller.loop_watch)
+        account = MemoryAccount(accounts, number)
+        berth = Berth(
+            NodeIdentity(config.cluster_id, config.node_id),
+            number,
+            SocketWire(messages),
+            feed,
+            RealDisk(config.data_dir),
+            Surroundings(memory=process_memory(), account=account, is_busy=watch.is_busy, dispatcher=poller.dispatcher),
+            SessionLimits(timeouts_of(config), account.part_bytes, WORK_BYTES),
+            watch.busy_s,
+        )
+        try:
+            hello = await receive_hello(berth.wire)
+        except EOFError:
+            return
+        with telling_of_damage(berth.wire):
+            await _serve(config, Worker(berth, hello), hello.facts.token, account, clients)
 
 
 async def _serve(
