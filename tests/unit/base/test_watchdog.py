@@ -18,7 +18,6 @@ from mynode.base.process.watchdog import watchdog
 def the_work():
     exec(sys.argv[1])
 
-sys.setswitchinterval(0.0005)
 with watchdog({LIMIT_S}) as beat:
     the_work()
 """
@@ -34,7 +33,8 @@ def start(work):
         "while True: pass",
         "re.match('(a*)*b', 'a' * 100)",
         "threading.Event().wait()",
-        "ctypes.PyDLL(None).sleep(1000)",
+        # Only here does the wait for the GIL cost enough for its timer, so no second alarm cuts a traceback short.
+        "sys.setswitchinterval(0.0005); ctypes.PyDLL(None).sleep(1000)",
     ],
 )
 def test_a_hang_ends_the_process_with_a_traceback(hang):
