@@ -11,7 +11,8 @@ from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.rpc.execute import _collect, _Response
+from mynode.rpc.bridge import await_in_asyncio, open_bridge
+from mynode.rpc.execute import _answer
 from mynode.session.api import StatementRequest
 from mynode.shell.printer import Printer
 from mynode.shell.shell import Shell
@@ -112,9 +113,10 @@ async def test_stream_whose_node_died(nursery, autojump_clock, sql, expected):
 async def test_result_that_a_unary_call_refuses(nursery, autojump_clock, sql, expected):
     async with users(nursery, *TABLE) as (cluster, (user, _, _)):
         connection = cluster.nodes[user.node].front.connect()
-        connection.submit([StatementRequest(bytes(16), 1, sql, (), 30_000, False, 0, transaction=0)])
-        with pytest.raises(MyNodeError) as raised:
-            await _collect(connection, _Response())
+        request = StatementRequest(bytes(16), 1, sql, (), 30_000, False, 0, transaction=0)
+        async with open_bridge():
+            with pytest.raises(MyNodeError) as raised:
+                await await_in_asyncio(_answer(request, connection))
         assert (raised.value.sqlstate, await user("SELECT n FROM t")) == expected
 
 

@@ -52,10 +52,10 @@ def opened(monkeypatch: pytest.MonkeyPatch) -> list[Session]:
     sessions: list[Session] = []
     end = OpenSession.end
 
-    def noted(self: OpenSession, *arguments: object) -> None:
+    def noted(self: OpenSession, *arguments: object) -> bool:
         if self.session.holds_view and self.session not in sessions:
             sessions.append(self.session)
-        end(self, *arguments)
+        return end(self, *arguments)
 
     monkeypatch.setattr(OpenSession, "end", noted)
     return sessions

@@ -9,12 +9,14 @@ import pytest
 import trio
 from trio.testing import MockClock
 
+from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.raft.core import RaftCore
 from mynode.session import batch
 from mynode.session.api import CancelRequest
+from mynode.session.batch_messages import Returned
 from mynode.sql.execution import literal_casts
 from mynode.sql.plan.expressions import ParameterValue
 from mynode.values.text import format_text
@@ -372,16 +374,17 @@ async def test_short_statements_read_settings(short: list[str], autojump_clock: 
 
 
 @pytest.mark.parametrize("in_function", [False, True])
-async def test_a_statement_joins_a_batch_although_its_plan_takes_long(in_function, short, autojump_clock) -> None:
+async def test_a_statement_joins_a_batch_although_its_plan_takes_long(in_function, monkeypatch, autojump_clock) -> None:
     counts = " + ".join(f"(SELECT count(*) + {n} FROM t WHERE id < 0)" for n in range(7))
     insert = f"INSERT INTO t SELECT $1 + 0, {counts}"
     sql = "SELECT f($1)" if in_function else insert
     async with crowd_on(3) as crowd:
         await crowd.script(0, f"CREATE FUNCTION f(int) RETURNS int LANGUAGE sql AS '{insert} RETURNING id'")
         await crowd.run([crowd.request(0, sql, 3)])
-        short.clear()
+        answers, answer_job = [], ShortWaits._answer_job
+        monkeypatch.setattr(ShortWaits, "_answer_job", lambda *given: answers.append(given[2]) or answer_job(*given))
         await crowd.run([crowd.request(session, sql, session) for session in range(3)])
-        assert short == [sql] * 3
+        assert [isinstance(each, Returned) for each in answers] == [False] * 3
 
 
 async def test_a_session_with_temporary_tables_shares_all_but_its_commits(short, autojump_clock) -> None:

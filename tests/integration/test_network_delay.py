@@ -91,7 +91,7 @@ async def test_a_follower_asks_once_for_the_numbers_of_many_rows(
     places, nursery, autojump_clock, connect, monkeypatch, way
 ):
     cluster, leader, follower = places
-    client, counters = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower]._counters
+    client, counters = await connect(server_on(cluster, follower)), cluster.nodes[follower]._counters
     await SqlClient(cluster.nodes[leader]).execute("SELECT count(nextval('t_id_seq')) FROM generate_series(1, 999)")
     asked, ask = [], counters.ask
     monkeypatch.setattr(counters, "ask", lambda request: asked.append(request.count) or ask(request))
@@ -116,7 +116,7 @@ async def test_it_asks_for_no_numbers_that_the_rows_do_not_need(
 ):
     """Others could take numbers before it returns them, which would leave a large gap."""
     cluster, _, follower = places
-    client, counters = await connect(server_on(cluster, follower, nursery)), cluster.nodes[follower]._counters
+    client, counters = await connect(server_on(cluster, follower)), cluster.nodes[follower]._counters
     asked, ask = [], counters.ask
     monkeypatch.setattr(counters, "ask", lambda request: asked.append(request.count) or ask(request))
     await client.sql("BEGIN")

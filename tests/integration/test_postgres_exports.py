@@ -7,8 +7,8 @@ from unittest.mock import patch
 import pytest
 
 from mynode.postgres import stored_rows, stored_values
+from tests.integration.test_postgres_lines import answer, bound, connected
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, parse, query
-from tests.integration.test_postgres_rounds import answer, bound, connected
 
 VALUES = {
     "i": "(n * 7919 % 3 - 1) * power(2::numeric, n % 63)::bigint",
@@ -115,7 +115,7 @@ async def test_records_give_the_same_messages_as_rows(tmp_path: Path, monkeypatc
         monkeypatch.setitem(stored_values._WRITERS, key, partial(noting, key, write))
     monkeypatch.setattr("mynode.sql.physical.vector_forms.LARGE_ROWS", -1)
     monkeypatch.setattr("mynode.session.runner.SHORT_ROWS_BYTES", -1)  # A short result is never exported.
-    async with connected(tmp_path, lends=True, buffer_bytes=2**20) as (_, client):
+    async with connected(tmp_path, buffer_bytes=2**20) as (_, client):
         for sql in SET_UP:
             assert b"SERROR" not in await answer(client, query(sql))
         with patch("mynode.sql.engine.build.rows_in", return_value=-1):

@@ -10,7 +10,6 @@ import trio
 
 from mynode.base.errors import NodeBusyError
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 from mynode.session import group_commit
 from mynode.session.api import StatementRequest
 from mynode.sql.builtins.sleeping import Sleep
@@ -52,15 +51,13 @@ class Client:
         return await self.replies()
 
 
-def server_on(cluster, node, nursery, **options):
-    switchboard = Switchboard(front := cluster.nodes[node].front)
-    nursery.start_soon(switchboard.run)
-    return PostgresServer(front, Random(2), switchboard=switchboard, **options)
+def server_on(cluster, node, **options):
+    return PostgresServer(cluster.nodes[node].front, Random(2), **options)
 
 
 @pytest.fixture
 async def connect(nursery):
-    """Connects through real sockets, because the switchboard serves no other streams."""
+    """Connects through real sockets."""
 
     async def connect(server):
         with socket.create_server(("127.0.0.1", 0)) as listener:
@@ -81,13 +78,13 @@ async def connect(nursery):
 async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clock, connect, sent):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
         front = cluster.nodes[user.node]._front
-        client, queue = await connect(server_on(cluster, user.node, nursery)), front._queue
+        client, queue = await connect(server_on(cluster, user.node)), front._queue
 
-        def refuse_commit(connection, request, nursery):
+        def refuse_commit(connection, request):
             if request.sql == "COMMIT":
                 front._refuse(connection, request, NodeBusyError("the node is busy"))
             else:
-                queue(connection, request, nursery)
+                queue(connection, request)
 
         front._queue = refuse_commit
         assert (await client.ask(sent))[-2:] == ["57P01", "closed"]
@@ -97,7 +94,7 @@ async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clo
 @pytest.mark.parametrize("sent", [SERIES + SYNC, PIPELINE + SYNC], ids=["series", "pipeline"])
 async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump_clock, connect, monkeypatch, sent):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
-        client = await connect(server_on(cluster, user.node, nursery))
+        client = await connect(server_on(cluster, user.node))
         committing, commit = trio.Event(), group_commit.commit
 
         def slowly(*arguments):
@@ -128,7 +125,7 @@ async def test_cancelled_implicit_commit_leaves_no_transaction(nursery, autojump
 async def test_write_whose_result_has_no_binary_format(nursery, autojump_clock, connect, sql):
     bump = "CREATE FUNCTION bump() RETURNS int LANGUAGE sql AS 'UPDATE t SET n = n + 1 WHERE id = 1 RETURNING n'"
     async with users(nursery, *TABLE, bump) as (cluster, (other, user, _)):
-        client = await connect(server_on(cluster, user.node, nursery))
+        client = await connect(server_on(cluster, user.node))
         answer = await client.ask(parse(sql) + message(b"B", b"\0\0", pack("!hhhh", 0, 0, 1, 1)) + go_on())
         assert (answer[0], await other("SELECT n FROM t WHERE id = 1")) == ("40003", [1])
 
@@ -140,14 +137,14 @@ async def test_write_whose_result_has_no_binary_format(nursery, autojump_clock, 
 )
 async def test_copy_of_a_write_whose_rows_cannot_be_sent(nursery, autojump_clock, connect, returned, options):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
-        client = await connect(server_on(cluster, user.node, nursery))
+        client = await connect(server_on(cluster, user.node))
         answer = await client.sql(f"COPY (UPDATE t SET n = 1 WHERE id = 1 RETURNING {returned}) TO STDOUT ({options})")
         assert (answer[-2:], await other("SELECT n FROM t WHERE id = 1")) == (["40003", "ZI"], [1])
 
 
 async def test_connection_closed_for_memory_while_it_writes(nursery, autojump_clock, connect):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
-        server = server_on(cluster, user.node, nursery, max_kept_bytes=400_000)
+        server = server_on(cluster, user.node, max_kept_bytes=400_000)
         large, small = await connect(server), await connect(server)
         for name in "ab":
             await large.ask(parse(f"SELECT '{'x' * 140_000}'", name))
@@ -165,7 +162,7 @@ async def test_connection_closed_for_memory_while_it_writes(nursery, autojump_cl
 
 async def test_nothing_follows_a_reply_that_was_cut_off(nursery, autojump_clock, connect):
     async with users(nursery, *TABLE) as (cluster, (other, user, _)):
-        server = server_on(cluster, user.node, nursery, max_kept_bytes=400_000)
+        server = server_on(cluster, user.node, max_kept_bytes=400_000)
         slow, small = await connect(server), await connect(server)
         for name in "ab":
             await slow.ask(parse(f"SELECT '{'x' * 140_000}'", name))
@@ -180,7 +177,7 @@ async def test_nothing_follows_a_reply_that_was_cut_off(nursery, autojump_clock,
 async def test_arguments_of_execute_are_fresh(nursery, autojump_clock, connect):
     now = "CREATE FUNCTION n_now() RETURNS int STABLE LANGUAGE sql AS 'SELECT n FROM t WHERE id = 1'"
     async with users(nursery, *TABLE, now) as (cluster, (leader, user, _)):
-        client = await connect(server_on(cluster, user.node, nursery))
+        client = await connect(server_on(cluster, user.node))
         await client.sql("PREPARE p(int) AS SELECT $1")
         await trio.sleep(1)
         cluster.network.cut = {(leader.node, user.node)}  # This node lags for a moment.

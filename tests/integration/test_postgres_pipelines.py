@@ -18,12 +18,13 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.limits import MIB
 from mynode.embedded import open_embedded
+from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.connection import PostgresConnection
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.portals import AHEAD_AT_MOST, Portals
 from mynode.postgres.requests import RequestReader
-from mynode.postgres.series import Scripts
+from mynode.postgres.scripts import Scripts
 from mynode.postgres.server import PostgresServer
 from mynode.postgres.session import NO_TIMEOUT_MS, PostgresSession
 from mynode.session.api import StatementRequest
@@ -123,9 +124,14 @@ async def connected(sessions: SessionPort, early: bytes = b"") -> AsyncIterator[
     reader.feed(early)
     ours, its = memory_stream_pair()
     session = PostgresSession(sessions, "mynode", Random(next(_seeds)))
+
+    async def serve(exchange):
+        async with ClientStream(its).line(exchange, session.dispatcher) as exchange.line:
+            await session.driver.run(PostgresConnection(exchange, session, Scripts()).serve())
+
     with KeptMemory().share() as share:
         async with trio.open_nursery() as nursery:
-            nursery.start_soon(PostgresConnection(Exchange(its, reader, share), session, Scripts()).serve)
+            nursery.start_soon(serve, Exchange(session.driver, reader, share))
             client = Client(ours, session)
             assert await client.replies() == ["ZI"]
             yield client
@@ -270,7 +276,7 @@ async def test_a_cancel_ends_the_statement_that_runs_and_those_behind(client: Cl
 
 
 def cancel_after_late(client, monkeypatch):
-    receive = client.session.unchecked_reply
+    receive = client.session.next_reply
 
     async def cancel_too_late():
         reply = await receive()
@@ -278,13 +284,13 @@ def cancel_after_late(client, monkeypatch):
             client.session.cancel()
         return reply
 
-    monkeypatch.setattr(client.session, "unchecked_reply", cancel_too_late)
+    monkeypatch.setattr(client.session, "next_reply", cancel_too_late)
 
 
 async def test_a_cancel_between_two_statements_ends_their_query(client: Client, monkeypatch) -> None:
     script = query("INSERT INTO t VALUES (1); SELECT 'late'; INSERT INTO t VALUES (2)")
     cancel_after_late(client, monkeypatch)
-    for _ in range(3):  # A known text runs as a series.
+    for _ in range(3):  # A known text is not checked again.
         await client.send(script)
         assert await client.replies() == ["INSERT 0 1", "T", "late", "SELECT 1", "57014", "ZI"]
         await client.send(query("SELECT 7; SELECT count(*) FROM t"))
@@ -305,7 +311,7 @@ async def test_a_cancel_ends_a_pipeline_whose_statements_have_not_begun(client: 
     settle = Portals.settle
 
     async def cancel_first(portals):
-        if portals._ahead:
+        if portals.ahead:
             client.session.cancel()
         await settle(portals)
 
@@ -532,7 +538,7 @@ def inserts(sql: str, values, **how) -> bytes:
 
 
 @pytest.fixture
-def requests_sent(monkeypatch) -> list[str]:
+def requests_sent(client, monkeypatch) -> list[str]:
     """The texts that sessions are asked to run."""
     texts, start = [], PostgresSession.start
     monkeypatch.setattr(

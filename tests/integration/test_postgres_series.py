@@ -1,4 +1,4 @@
-"""Series of statements get the same bytes as requests that are read one by one."""
+"""Statements that run ahead get the same bytes as those that run one by one."""
 
 from __future__ import annotations
 
@@ -7,9 +7,9 @@ from random import Random
 
 import pytest
 
-from mynode.postgres.rounds import Rounds
+from mynode.postgres.portals import Portals
+from tests.integration.test_postgres_lines import CLOSE_PORTAL, answer, connected
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, told
-from tests.integration.test_postgres_rounds import CLOSE_PORTAL, answer, connected
 from tests.support.examples import IS_SOAK, seeds
 
 SET_UP = [
@@ -85,25 +85,25 @@ def exchanges(random: Random) -> list[bytes]:
 async def test_series_are_answered_like_single_requests(tmp_path: Path, monkeypatch, seed: int) -> None:
     sent = exchanges(Random(seed))
 
-    async def answers(name: str, *, lends: bool) -> list[tuple[bytes, bytes]]:
-        async with connected(tmp_path / name, lends=lends, buffer_bytes=1 << 20) as (_, client):
+    async def answers(name: str, **options: bool) -> list[tuple[bytes, bytes]]:
+        async with connected(tmp_path / name, buffer_bytes=1 << 20, **options) as (_, client):
             found = []
             for data in sent:
                 if data not in PROBES or b"SERROR" not in found[-1][1]:
                     found.append((data, await answer(client, data)))
             return found
 
-    steps, next_request = [], Rounds.go_on
-    monkeypatch.setattr(Rounds, "go_on", lambda self: steps.append(next_request(self)) or steps[-1])
-    lent, kept = await answers("lent", lends=True), await answers("kept", lends=False)
-    assert 0 < steps.count(None) < len(steps) - 200
-    monkeypatch.setattr(Rounds, "request", lambda *_: None)
-    for expected, *found in zip(await answers("single", lends=False), lent, kept, strict=True):
+    ahead, run_ahead = [], Portals.run_ahead
+    monkeypatch.setattr(Portals, "run_ahead", lambda *given: ahead.append(run_ahead(*given)) or ahead[-1])
+    on_socket, on_stream = await answers("socket"), await answers("stream", has_socket=False)
+    assert ahead.count(True) > 50
+    monkeypatch.setattr(Portals, "run_ahead", lambda *_: False)
+    for expected, *found in zip(await answers("single"), on_socket, on_stream, strict=True):
         assert found == [expected] * 2, [list(told(replies)) for _, replies in (expected, *found)]
 
 
 async def test_a_syntax_error_stops_a_text_that_begins_like_a_known_one(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True) as (_, client):
+    async with connected(tmp_path) as (_, client):
         await answer(client, query("CREATE TABLE t (id int)"))
         for number in range(3):
             await answer(client, query(f"INSERT INTO t VALUES ({number}); COMMIT; SELECT 1"))

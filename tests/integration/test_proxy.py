@@ -387,7 +387,7 @@ async def test_a_client_that_does_not_read_takes_little_memory_and_holds_up_nobo
         await a.send("SELECT repeat('x', 99), generate_series(1, 100000)")
         await trio.sleep(1)
         assert await b("SELECT wait_event FROM pg_stat_activity WHERE pid <> pg_backend_pid()") == ["ClientWrite"]
-        assert sum(len(each._replies) for each in it.proxy.upstreams[""].connections) <= CONNECTION_OUTBOX_PARTS
+        assert sum(len(each.waiting) for each in it.proxy.upstreams[""].connections) <= CONNECTION_OUTBOX_PARTS
 
 
 async def test_a_node_believes_only_what_it_has_sealed(nursery, autojump_clock):

@@ -25,9 +25,9 @@ import mynode.transactions.gate
 from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.auxiliary.checkpointer import CheckpointerActor
 from mynode.actors.jobs.collector import Collector
-from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.lock_service import LockService
 from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.sql_session import StatementRunner
 from mynode.actors.state_machine import StateMachineActor
 from mynode.base.disk.memory import MemoryFile
 from mynode.base.tape import Tape
@@ -46,7 +46,6 @@ from mynode.node.workers.follower import Follower
 from mynode.node.workers.uplink import Uplink
 from mynode.node.workers.worker import Worker
 from mynode.postgres.connection import PostgresConnection
-from mynode.postgres.rounds import Rounds
 from mynode.postgres.session import PostgresSession
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
@@ -239,10 +238,10 @@ BUGS = {
     "batches": [
         Bug(
             "a short read takes the node's own state",
-            BatchRunner,
-            "_begin_all",
-            "slot.round > waits.confirmed",
-            "False",
+            StatementRunner,
+            "_open_fresh_view",
+            "session.round <= self.waits.confirmed",
+            "True",
             faulty("single registers", "set"),
         ),
         Bug(
@@ -511,11 +510,10 @@ BUGS = {
     ],
     "protocols": [
         Bug("all connections share a session id", PostgresSession, "__init__", "random.randbytes(16)", "bytes(16)"),
-        Bug("a script is not a transaction", PostgresConnection, "_run_all", "number == len(statements)", "True"),
+        Bug("a script is not a transaction", PostgresConnection, "_query", "number == len(statements)", "True"),
         Bug("a pipeline is not a transaction", PostgresConnection, "_execute", "self._exchange.sync_follows()", "True"),
-        Bug("a script is rolled back at its end", PostgresConnection, "_run_all", "commits=True", "commits=False"),
-        Bug("a series is not a transaction", Rounds, "_next_of", "left == 1", "True"),
-        Bug("a series is rolled back at its end", PostgresSession, "implicit_request", '"COMMIT"', '"ROLLBACK"'),
+        Bug("a script is rolled back at its end", PostgresConnection, "_query", "commits=True", "commits=False"),
+        Bug("a pipeline is rolled back at its end", PostgresConnection, "_sync", "commits=True", "commits=False"),
         Bug(
             "a failed commit at Sync is not reported", PostgresConnection, "_sync", "replies.error(failed.error)", "b''"
         ),

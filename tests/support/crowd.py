@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import AsyncIterator, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -11,12 +12,10 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.plumbing.batch_runner import BatchRunner
 from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.base.pausing import counted_turns, wait_for
+from mynode.actors.sql_session import StatementRunner
+from mynode.base.pausing import Pause, counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
-from mynode.session.effects import Limit
-from mynode.session.session import Session
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t VALUES (?, 0)"
@@ -25,24 +24,28 @@ OPENING = "SHOW is_superuser"
 
 
 def watch_batches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    """The statements that have succeeded without going on alone."""
+    """The statements that have succeeded without a task of their own, except for a single pause."""
     answered: list[str] = []
-    reply = BatchRunner._reply
+    long_waits = Counter()
+    reply, wait_long = StatementRunner._reply, StatementRunner._wait_long
 
-    def noted(self, slot, request, final):
-        if final.error is None and request.sql != OPENING:
-            answered.append(request.sql)
-        reply(self, slot, request, final)
+    def replied(self, session, final):
+        if final.error is None and session.request.sql != OPENING and long_waits[session.activity] <= 1:
+            answered.append(session.request.sql)
+        return reply(self, session, final)
 
-    monkeypatch.setattr(BatchRunner, "_reply", noted)
+    def waited(self, session, effect):
+        long_waits[session.activity] += 1 if effect == Pause() else 2
+        return wait_long(self, session, effect)
+
+    monkeypatch.setattr(StatementRunner, "_reply", replied)
+    monkeypatch.setattr(StatementRunner, "_wait_long", waited)
     return answered
 
 
 def run_all_alone(monkeypatch: pytest.MonkeyPatch) -> None:
-    """From now on, each statement leaves its batch before its first step."""
-    advance = BatchRunner._advance
-    monkeypatch.setattr(BatchRunner, "_advance", lambda *both: wait_for(Limit()) or advance(*both))
-    monkeypatch.setattr(Session, "pure_query", lambda *_: None)
+    """From now on, each statement commits with an entry of its own."""
+    monkeypatch.setattr("mynode.session.group_commit._may_join", lambda *_: False)
 
 
 class Crowd:
@@ -83,7 +86,7 @@ class Crowd:
     async def run(self, requests: Sequence[StatementRequest]) -> list[list[Row] | str]:
         self.connection.submit(requests)
         answers = await self.answers(len(requests))
-        await wait_all_tasks_blocked()  # A session that ran alone returns to the front after its reply.
+        await wait_all_tasks_blocked()
         return answers
 
     async def open(self, sessions: int) -> None:

@@ -10,7 +10,6 @@ import trio
 
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import (
-    Diversion,
     Hello,
     Members,
     MemberStatus,
@@ -103,13 +102,10 @@ class ScriptedConnection:
         self._answers: deque[Iterator[StatementReply]] = deque()
         self._waiting: list[StatementRequest] = []
         self._wake = trio.Event()
-        self._shut = False
-        self.diversion: Diversion | None = None
+        self.is_closed = False
+        self.on_news = lambda: None
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
-        if self.diversion is not None:
-            self.diversion.inbox.post([(self.diversion.line, None)])
-            self.diversion = None
         for request in requests:
             self.requests.append(request)
             match request:
@@ -125,14 +121,18 @@ class ScriptedConnection:
                     pass
         self.submitted.set()
         self._wake.set()
+        self.on_news()
 
     async def replies(self) -> list[StatementReply]:
         while not self._answers:
-            if self._shut:
+            if self.is_closed:
                 return []
             self._wake = trio.Event()
             await self._wake.wait()
         await trio.lowlevel.checkpoint()
+        return self.take_all() or await self.replies()
+
+    def take_all(self) -> list[StatementReply]:
         batch: list[StatementReply] = []
         while self._answers and len(batch) < CONNECTION_OUTBOX_REPLIES:
             reply = next(self._answers[0], None)
@@ -141,12 +141,13 @@ class ScriptedConnection:
             else:
                 batch.append(reply)
         self.replies_taken += len(batch)
-        return batch or await self.replies()
+        return batch
 
     def shut(self) -> None:
         """As a node that stops: no more replies will come."""
-        self._shut = True
+        self.is_closed = True
         self._wake.set()
+        self.on_news()
 
     def close(self) -> None:
         self.closed.set()

@@ -12,16 +12,13 @@ import trio
 
 from mynode.embedded import open_embedded
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 
 
 @asynccontextmanager
 async def postgres_node(directory: Path) -> AsyncIterator[str]:
     """Gives the node's address as a connection string."""
     async with open_embedded(directory) as transport, trio.open_nursery() as nursery:
-        switchboard = Switchboard(transport.sessions)
-        nursery.start_soon(switchboard.run)
-        server = PostgresServer(transport.sessions, Random(1), switchboard=switchboard)
+        server = PostgresServer(transport.sessions, Random(1))
         listeners = await nursery.start(partial(trio.serve_tcp, server.serve, 0, host="127.0.0.1"))
         yield f"postgresql://ada@127.0.0.1:{listeners[0].socket.getsockname()[1]}/mynode"
         nursery.cancel_scope.cancel()

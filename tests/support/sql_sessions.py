@@ -219,9 +219,9 @@ class LocalSession:
 
     def steps(self, request: StatementRequest) -> Steps[None]:
         """Begin a statement."""
-        statement = self.session.execute(request)
-        self._context = statement.variables
-        return statement.rest()
+        work = self.session.execute(request)
+        self._context = work.variables
+        return _in_context(work.steps, work.variables)
 
     def in_context[T](self, work: Callable[[], T]) -> T:
         """Do `work` with the session's time zone and styles."""
@@ -237,6 +237,24 @@ class LocalSession:
 
         _driven(steps, perform)
         return replies
+
+
+def _in_context(steps, context):
+    resume, answer = steps.send, None
+    try:
+        while True:
+            try:
+                effect = context.run(resume, answer)
+            except StopIteration:
+                return
+            finally:
+                answer = None
+            try:
+                resume, answer = steps.send, (yield effect)
+            except Exception as error:
+                resume, answer = steps.throw, error
+    finally:
+        context.run(steps.close)
 
 
 def _driven[Effect, T](steps: Generator[Effect, Answer, T], perform: Callable[[Effect], Answer]) -> T:

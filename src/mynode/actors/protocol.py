@@ -2,9 +2,7 @@
 
 | actor            | messages           | a refused `offer` means that            | may wait for the inbox of      |
 |------------------|--------------------|-----------------------------------------|--------------------------------|
-| rpc_front        | `FrontMessage`     | the statement is refused                |                                |
-| sql_session ×n   | `RunAlone`         |                                         | state_machine                  |
-| switchboard      | `Diverted`         |                                         |                                |
+| rpc_front        | `FrontMessage`     | the statement is refused                | state_machine                  |
 | batcher          | `BatcherMessage`   | its session commits the job itself      |                                |
 | locks            | `LocksMessage`     | a peer's message is lost, and repeated  |                                |
 | checkpointer     | `PagesMessage`     | the sender offers it again later        | log_store, raft, state_machine |
@@ -19,6 +17,7 @@
 | sweeper          | `WakeUp`           | it is about to wake anyway              |                                |
 | reaper           | `WakeUp`           | it is about to wake anyway              |                                |
 
+sql_session runs the statements that rpc_front has taken, and gets its answers through the same inbox.
 The locks are a part of rpc_front (`plumbing.lock_service`), but have an inbox of their own, which clients cannot fill.
 
 The last column only points down the table, so no two actors can wait for each other. Raft never waits for the disk: if
@@ -26,9 +25,9 @@ log_store or checkpointer is full, it keeps the message. A `Reply` always has ro
 not be lost use the reserve of an inbox; see `mailbox.Inbox`.
 
 A message hands over whatever is mutable in it: the sender does not use it again. The exceptions are the `Reply` in a
-request, which is answered at most once, the `Interruption` of a statement, and `GatheredControls`. When raft, locks or
+request, which is answered at most once, `SubmitEach` and `GatheredControls`. When raft, locks or
 state_machine ends, it answers its open requests and those in its inbox with an error.
-Whoever asks another node has a time limit. `RunAlone` hands a session over, so it is in `plumbing.open_session`.
+Whoever asks another node has a time limit.
 """
 
 from __future__ import annotations
@@ -114,14 +113,9 @@ class AbandonProposal(Frozen):
 
 
 class ReadAsk(Frozen):
-    """A session needs a view that includes every write acknowledged so far on any node. State_machine answers.
-
-    Attributes:
-        guess: raft answers it with the newest view once the request has left, but only if that is likely to be fresh.
-    """
+    """A session needs a view that includes every write acknowledged so far on any node. State_machine answers."""
 
     reply: Reply[ReadView]
-    guess: Reply[ReadView] | None = None
 
 
 class FromPeer(Frozen):
@@ -571,9 +565,9 @@ class Submit(Frozen):
 
 
 class SubmitEach(Frozen):
-    """One statement from each of many connections."""
+    """Statements of many connections. More may join until rpc_front empties the list."""
 
-    statements: Sequence[tuple[Connection, StatementRequest]]
+    statements: list[tuple[Connection, StatementRequest]]
 
 
 class GatheredControls(Frozen):
@@ -603,12 +597,6 @@ class CarryJob(Frozen):
     reply: Reply[BatchAnswer]
 
 
-class SessionBack(Frozen):
-    """From sql_session: the statement has its final reply."""
-
-    slot: object
-
-
 class WakeSession(Frozen):
     """A deadline of this session has passed, or the node needs its memory."""
 
@@ -623,11 +611,11 @@ FrontMessage: TypeAlias = (
     | EndSessions
     | Disconnect
     | CarryJob
-    | SessionBack
     | WakeSession
     | BatchAnswers
     | NewLeader
     | LinkBroken
+    | TickNow
     | WakeUp
     | Forwarded[Any]
 )

@@ -154,8 +154,6 @@ class RaftActor:
         self._newest = newest
         self._proposers: dict[ProposalId, Reply[Outcome | TurnedAway]] = {}
         self._readers: dict[int, list[Reply[ReadView]]] = {}
-        self._guessing: list[tuple[Reply[ReadView], Reply[ReadView]]] = []
-        """The reads of the running step that have a `ReadAsk.guess`."""
         self._streams: dict[NodeId, Refuse] = {}
         self._next_token = 1
         self._unpersisted: list[Persist] = []
@@ -241,10 +239,6 @@ class RaftActor:
         if abandoned:
             self._answer_abandoned(abandoned, effects)
         self._carry_out(effects)
-        while self._guessing:
-            reply, guess = self._guessing.pop()
-            if not reply.is_answered and (view := self._newest.at_least(self._core.last_index)) is not None:
-                guess.answer(view)
         return effects.more_committed
 
     def _post_tick(self) -> None:
@@ -271,8 +265,6 @@ class RaftActor:
                     steps += map(events.Receive, repeat(message.sender), received)
                 case ReadAsk():
                     readers.append(message.reply)
-                    if message.guess is not None:
-                        self._guessing.append((message.reply, message.guess))
                 case PersistDone():
                     self._durable = message.number
                     self._disk_is_busy = False

@@ -1,324 +1,297 @@
-"""sql_session: one task per SQL session. It takes over the statements that do not fit into a batch."""
+"""sql_session: runs statements, and carries out the effects that their steps yield (`session.effects`).
+
+Every statement takes the same way. It runs until it must wait, and goes on when it has its answer:
+
+    ready ─► its next step ─► an effect ─┬─ answered at once: a view at hand, free locks ──────► its next step
+      ▲                                  ├─ one request for many: a fresh view, the batcher ─┐
+      │                                  ├─ anything else: a task waits for the answer ──────┤
+      │                                  └─ the final reply ─► the connection                │
+      └──────────────────────────────────────────────────────────────────────────────────────┘
+
+A statement that has computed for a whole turn yields `Pause`, which its task answers when the others have had theirs.
+So nobody has to predict which statements are short, and a short one needs no task, timer or cancel scope.
+"""
 
 from __future__ import annotations
 
-from dataclasses import replace
-from hashlib import blake2b
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Iterable
+from functools import partial
 from math import inf
-from random import Random
-from typing import Final, assert_never
+from typing import Any, Final
 
 import trio
 
-from mynode.actors.plumbing.cluster_services import ClusterServices
-from mynode.actors.plumbing.driving import back_off, drive
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.open_session import Reason, RunAlone
-from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.actors.protocol import FrontMessage, SessionBack
-from mynode.actors.shared.alarms import Alarms
+from mynode.actors.plumbing.connection import Connection
+from mynode.actors.plumbing.lock_service import FrontLocks
+from mynode.actors.plumbing.long_waits import LongWaits
+from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.plumbing.open_session import OpenSession, Reason
+from mynode.actors.plumbing.short_waits import ShortWaits
+from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.protocol import FrontMessage, WakeUp
 from mynode.actors.shared.scheduler import Scheduler
-from mynode.actors.shared.tracer import Traces
-from mynode.base.errors import (
-    InvariantViolation,
-    MyNodeError,
-    NoQuorumError,
-    QueryCanceledError,
-    QueryMemoryError,
-    ReserveError,
-    ShuttingDownError,
-)
-from mynode.base.frozen import Frozen
+from mynode.base.errors import InvariantViolation, MyNodeError, QueryMemoryError
 from mynode.base.invariant import without_message
 from mynode.base.log import Log
-from mynode.base.pausing import GoOn, NodeRequest, Pause
-from mynode.machine.commands import FoldCommand, StageCommand
-from mynode.machine.outcomes import Outcome
-from mynode.mvcc.view import ReadView
-from mynode.relation.counter_records import WriteState
-from mynode.session.api import ErrorInfo, StatementReply
+from mynode.base.pausing import End, GoOn, Pause
+from mynode.session.api import ErrorInfo, StatementReply, StatementRequest
 from mynode.session.arrival import announce_effect
 from mynode.session.batch_messages import Returned
-from mynode.session.effects import (
-    Answer,
-    Backoff,
-    CollectMarks,
-    CopyLimit,
-    Emit,
-    Limit,
-    Lock,
-    OpenFreshView,
-    OpenView,
-    Propose,
-    RunInBatch,
-    SessionEffect,
-)
-from mynode.session.statistics import Ended
-from mynode.session.transaction_block import view_too_old
-from mynode.sql.builtins.slots import Await
+from mynode.session.effects import Answer, CopyLimit, Emit, Limit, Lock, OpenFreshView, OpenView, RunInBatch
+from mynode.session.statistics import Ended, Statistics
+from mynode.sql.builtins.slots import Announcement
 from mynode.sql.syntax.masking import without_literals
-from mynode.transactions.lock_messages import Busy, TurnedAway
 
 log = Log(__name__)
 
-CLEAN_UP_PATIENCE_S: Final = 1.0
-"""How long a statement that was ended early waits for the entry that makes this final."""
-_BULK_COMMANDS: Final = StageCommand, FoldCommand
+_WAITS: Final = object()
+"""Instead of an answer: the statement waits for one, or has ended."""
+_WAKE_UP: Final = WakeUp()
 
 
-class Services(Frozen):
-    """What the tasks of all sessions of a node use."""
+class StatementRunner:
+    """Runs the statements that rpc_front begins, in its turns and in the tasks of those that have waited there.
 
-    front: Inbox[FrontMessage]
-    access: StateAccess
-    cluster: ClusterServices
-    scheduler: Scheduler
-    alarms: Alarms
-    tracer: Traces
-    random: Random
+    Attributes:
+        waits: has the statements that are ready, and those that share a request.
+        nursery: for the tasks.
+        done: the sessions whose statements have ended, if the front has something to do for them.
+        deadline: no waiting statement has an earlier one.
+        is_draining: whether sessions end as soon as they can, so that each gets into `done`.
 
-
-async def run_session(inbox: Inbox[RunAlone], services: Services) -> None:
-    """Run each statement that arrives, and hand its session back. Ends when rpc_front closes the inbox."""
-    try:
-        while True:
-            for job in await inbox.drain():
-                await _Alone(job, services).run(job)
-                services.front.post(SessionBack(job.slot))
-                del job  # Its request may be long.
-    except trio.EndOfChannel, trio.ClosedResourceError:
-        return
-    finally:
-        for job in inbox.close():
-            job.steps.close()
-
-
-class _Alone:
-    """One statement. It gets exactly one final reply, whatever happens.
-
-    It can end early by its deadline, by a cancellation, or because the node stops. If it is waiting for the outcome of
-    a proposal then, raft is told to abandon the proposal, and its answer says what is known.
+    Invariants: a statement gets exactly one final reply, whatever happens. Between two steps it is in one place: in
+    `waits`, with its task, or in `_answered`. Only its own steps can pause.
     """
 
-    __slots__ = ("_final", "_interruption", "_limit_ms", "_open", "_request", "_services", "_setvals", "_spent_ms")
+    nursery: trio.Nursery
 
-    def __init__(self, job: RunAlone, services: Services) -> None:
-        self._open = job.session
-        self._request = job.request
-        self._interruption = job.interruption
-        self._services = services
-        self._final: StatementReply | None = None
-        self._setvals: dict[int, bytes] = {}
-        self._limit_ms = job.session.limit_ms
-        self._spent_ms = 0.0
+    def __init__(
+        self,
+        waits: ShortWaits,
+        long_waits: LongWaits,
+        *,
+        front: Inbox[FrontMessage],
+        access: StateAccess,
+        locks: FrontLocks,
+        scheduler: Scheduler,
+        statistics: Statistics,
+    ) -> None:
+        self.waits, self._long_waits = waits, long_waits
+        self._front, self._access, self._locks, self._newest = front, access, locks, access.newest
+        self._scheduler, self._is_busy, self._statistics = scheduler, scheduler.is_busy, statistics
+        self._clock = trio.lowlevel.current_clock().current_time
+        self._answered: list[tuple[OpenSession, StatementReply, bool]] = []
+        """The statements that have their final reply, and whether that is still to be sent."""
+        self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
+        self.done: list[OpenSession] = []
+        self.deadline = inf
+        self.is_draining = False
+        self._handlers: dict[type, Callable[[OpenSession, Any], Answer]] = {
+            OpenFreshView: self._open_fresh_view,
+            OpenView: self._open_view,
+            Lock: self._lock,
+            RunInBatch: self._run_in_batch,
+            Emit: self._emit,
+            Limit: _take_limit,
+            CopyLimit: self._take_copy_limit,
+            GoOn: _go_on,
+            Announcement: _announcement,
+            End: self._fail,
+        }
 
-    async def run(self, job: RunAlone) -> None:
-        opened, request, services = self._open, self._request, self._services
-        if not request.timeout_ms:
-            self._interruption.request()
-        self._set_deadline()
-        try:
-            if job.effect is None and services.scheduler.is_busy():
-                with self._until_interrupted():  # Its steps must still run, to end a transaction or settle an entry.
-                    await services.scheduler.begin(opened.take_seat())
-            await drive(job.steps, self._perform if opened.logged_s == inf else self._perform_timed, job.effect)
-        except Exception as error:
-            failure = error if isinstance(error, MyNodeError) else None
-            if isinstance(error, MemoryError):
-                failure = QueryMemoryError("the operating system has refused the node more memory")
-            elif failure is None:
-                log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
-                failure = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
-            info, status = ErrorInfo.of(failure), opened.session.transaction_status
-            await opened.connection.put(
-                StatementReply(request.session_id, request.sequence, 0, error=info, transaction=status)
-            )
-        finally:
-            services.alarms.clear(self._interruption.request)
-            self._interruption.stop_waiting = None
-            job.steps.close()
-            ended: list[Ended] = []
-            opened.end(trio.current_time(), request, self._final, ended)
-            opened.send_releases()
-            opened.backend.statistics.add(ended)
+    # --- the loop -----------------------------------------------------------------------------------------------------
 
-    # --- ending early -------------------------------------------------------------------------------------------------
+    def begin(self, new: Iterable[tuple[OpenSession, StatementRequest]]) -> None:
+        """Make these statements ready. Their sessions are idle."""
+        now, version, waits = self._clock(), self._newest.value.version, self.waits
+        round_ = waits.confirmed if self._access.is_newest_fresh() else waits.round
+        self._locks.refresh()
+        for session, request in new:
+            session.begin(request, now, version, round_)
+            waits.ready.append((session, None))
 
-    def _until_interrupted(self) -> trio.CancelScope:
-        scope = trio.CancelScope()
-        self._interruption.stop_waiting = scope.cancel
-        if self._interruption.reason is not None:
-            scope.cancel()
-        return scope
+    def run(self) -> bool:
+        """Advance the ready statements, and end those that are done. False if the network must be served first."""
+        ready, is_busy = self.waits.ready, self._is_busy
+        while ready and not is_busy():
+            self._advance(*ready.popleft())
+        if self._answered:
+            self._end_answered()
+        return not ready
 
-    @property
-    def _deadline(self) -> float:
-        """The statement's deadline, given the limits of its client, its session and the node."""
-        return self._open.activity.started + min(self._request.timeout_ms, self._limit_ms - self._spent_ms) / 1000
+    def _advance(self, session: OpenSession, answer: Answer) -> None:
+        """Run the statement until it waits, or has its final reply."""
+        work, handlers = session.work, self._handlers
+        while answer is not _WAITS:
+            if session.times_waits:
+                session.note_answer(answer, self._clock())
+            effect = session.activity.effect = work.advance(answer)
+            if session.times_waits:
+                session.note_effect(self._clock())
+            if session.locks.releases:
+                session.send_releases(self._locks.unlock)
+            if session.seat is not None and type(effect) is not Pause:
+                self._scheduler.leave(session.seat)
+            answer = handlers.get(type(effect), self._wait_long)(session, effect)
 
-    def _set_deadline(self) -> None:
-        if self._interruption.reason is None:
-            self._services.alarms.set(self._interruption.request, min(self._deadline, self._open.view_deadline))
+    def _end_answered(self) -> None:
+        answered, self._answered, ended = self._answered, [], list[Ended]()
+        now = self._clock()
+        for session, reply, is_unsent in answered:
+            if session.end(now, reply, ended) or self.is_draining:
+                self.done.append(session)
+            if session.locks.releases:
+                session.send_releases(self._locks.unlock)
+            if is_unsent:
+                self._replies[session.connection].append(reply)
+        self._statistics.add(ended)
 
-    def _go_on(self) -> bool:
-        """See `GoOn`. As in PostgreSQL, `statement_timeout` strikes only once. The client's own deadline stays."""
-        interruption, backend = self._interruption, self._open.session.data.backend
-        is_timeout = self._limit_ms < self._request.timeout_ms and self._deadline < self._open.view_deadline
-        if interruption.is_final or backend.is_terminated or not (interruption.reason is Reason.CANCEL or is_timeout):
-            return False
-        if interruption.reason is Reason.TIME:
-            self._limit_ms = inf
-        interruption.reason, backend.client.is_cancelled = None, False
-        self._set_deadline()
-        return True
+    def send_replies(self) -> None:
+        """Call this before the front waits, or refuses a statement."""
+        for connection, replies in self._replies.items():
+            connection.post(replies)
+        self._replies.clear()
 
-    def _took_view(self, view: ReadView) -> ReadView:
-        self._open.took_view(trio.current_time())
-        self._set_deadline()
-        return view
-
-    def _why_interrupted(self) -> MyNodeError:
-        reason, client_ms = self._interruption.reason, self._request.timeout_ms
-        if reason is Reason.MEMORY:
-            return self._services.scheduler.used_up()
-        if reason is Reason.CANCEL:
-            return QueryCanceledError("canceling statement due to user request")
-        if reason is Reason.STOP:
-            return ShuttingDownError.of_node()
-        if self._open.view_deadline <= self._deadline:
-            return view_too_old()
-        if self._limit_ms < client_ms:
-            detail = f"It was not done in {self._limit_ms:g} ms."
-            return QueryCanceledError("canceling statement due to statement timeout", detail=detail)
-        waited = f"within {client_ms / 1000:g} s"
-        is_behind = self._services.access.newest_view.version < self._request.floor  # as a node that is cut off stays
-        if isinstance(self._open.activity.effect, OpenFreshView) or (
-            is_behind and isinstance(self._open.activity.effect, OpenView)
-        ):
-            return NoQuorumError(
-                f"no quorum: the leader could not be confirmed {waited}",
-                hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
-            )
-        hint = (
-            "It was waiting for a lock; pg_locks shows who holds it."
-            if isinstance(self._open.activity.effect, Lock)
-            else None
-        )
-        return QueryCanceledError(f"canceling statement due to statement timeout: not done {waited}", hint=hint)
+    def flush(self) -> None:
+        """Send the requests of all that wait."""
+        self.waits.flush(len(self._replies))
+        if (is_unfinished := self.waits.wait_for_raft) or self._replies:
+            self._scheduler.note_short_work(self._clock(), is_unfinished=is_unfinished)
 
     # --- effects ------------------------------------------------------------------------------------------------------
 
-    async def _perform_timed(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
-        began = trio.current_time()
-        try:
-            return await self._perform(effect)
-        finally:
-            self._open.note_wait(effect, trio.current_time() - began)
+    def _open_fresh_view(self, session: OpenSession, effect: OpenFreshView) -> Answer:
+        if session.reason is not None:
+            return session.why_interrupted()
+        if effect.since_arrival and session.round <= self.waits.confirmed:
+            return self._newest.value
+        self.waits.readers.append(session)
+        return self._wait(session)
 
-    async def _perform(self, effect: SessionEffect | Pause | NodeRequest) -> Answer:
-        """Carry out an effect. The common effects avoid a cancel scope, which would double their cost."""
-        opened, interruption, access = self._open, self._interruption, self._services.access
-        if type(effect) is Await and (roaming := opened.session.data.roaming) is not None:
-            await drive(announce_effect(opened.session.data, roaming), self._perform)
-        opened.activity.effect = effect
-        opened.send_releases()
-        if opened.seat is not None and not isinstance(effect, Pause):
-            self._services.scheduler.leave(opened.seat)
-        match effect:
-            case Emit(reply) if reply.is_final:
-                self._final = reply
-                await opened.connection.put(reply)
-                return None
-            case OpenView(at_least) if (view := access.newest_view).version >= at_least:
-                return self._took_view(view)
-            case GoOn():
-                return self._go_on()
-            case OpenFreshView() | Lock() if interruption.reason is not None:
-                pass
-            case OpenFreshView():
-                fresh: Reply[ReadView] = Reply()
-                access.ask_fresh_view(fresh)
-                interruption.stop_waiting = fresh.interrupt
-                await fresh.arrived()
-                if fresh.is_answered:
-                    return self._took_view(fresh.take())
-            case Lock():
-                granted: Reply[ReadView | Busy] = Reply()
-                access.ask_locks(effect, granted)
-                interruption.stop_waiting = granted.interrupt
-                await granted.arrived()
-                if granted.is_answered:
-                    return granted.take()
-            case Propose():
-                if isinstance(effect.command, FoldCommand):
-                    access.check_own_room()  # The statement's view holds the old pages. The collector has no such view.
-                if isinstance(effect.command, _BULK_COMMANDS):
-                    with self._until_interrupted():
-                        await self._services.cluster.keep_pace(is_urgent=True)
-                if (now := trio.current_time()) >= self._deadline:
-                    interruption.request()
-                if interruption.reason is None or effect.is_clean_up:
-                    outcome: Reply[Outcome | TurnedAway] = Reply()
-                    interruption.stop_waiting = outcome.interrupt
-                    deadline = now + (OUTCOME_PATIENCE_S if interruption.reason is None else CLEAN_UP_PATIENCE_S)
-                    try:
-                        return await access.propose(effect.command, outcome, deadline, effect.trace)
-                    except ReserveError:
-                        if interruption.reason is None:  # Otherwise that has ended its wait for disk space.
-                            raise
-            case _:
-                with self._until_interrupted():
-                    return await self._wait_for(effect)
-        self._services.alarms.clear(interruption.request)
-        raise self._why_interrupted()
+    def _open_view(self, session: OpenSession, effect: OpenView) -> Answer:
+        if (view := self._newest.value).version >= effect.at_least:
+            return view
+        if session.reason is not None:
+            return session.why_interrupted()
+        self.waits.ask_view(session, effect.at_least)
+        return self._wait(session)
 
-    async def _wait_for(
-        self, effect: OpenView | RunInBatch | CollectMarks | Emit | Limit | Pause | NodeRequest | Backoff
-    ) -> Answer:
-        opened, services = self._open, self._services
-        match effect:
-            case OpenView(at_least):
-                return self._took_view(await services.access.open_view(at_least))
-            case CollectMarks(proposals):
-                return await services.tracer.collect(proposals)
-            case Emit(reply):
-                opened.sending = self._interruption
-                try:
-                    await opened.connection.put(reply)
-                finally:
-                    opened.sending = None
-            case CopyLimit(spent_ms):
-                self._spent_ms = spent_ms
-                if trio.current_time() >= self._deadline:
-                    raise self._why_interrupted()
-                self._set_deadline()
-            case Limit():
-                self._limit_ms = opened.limit_ms
-                self._set_deadline()
-            case Pause():
-                await services.scheduler.next(opened.take_seat())
-            case NodeRequest():
-                if isinstance(effect, WriteState) and effect.state is not None:
-                    effect = self._named(effect)
-                result: Answer = await services.cluster.perform(effect)
-                return result
-            case Backoff(attempt):
-                await back_off(attempt, services.random)
-            case RunInBatch():
-                return Returned(is_unsure=False)
-            case _:
-                assert_never(effect)
-        return None
+    def _lock(self, session: OpenSession, effect: Lock) -> Answer:
+        if session.reason is not None:
+            return session.why_interrupted()
+        if (granted := self._locks.take_if_free(effect)) is not None:
+            return granted
+        self.waits.ask_locks(session, effect)
+        return self._wait(session)
 
-    def _named(self, setval: WriteState) -> WriteState:
-        """Every attempt at the statement gives this call the same name, so that no late copy sets the sequence back.
+    def _run_in_batch(self, session: OpenSession, effect: RunInBatch) -> Answer:
+        if session.reason is not None:
+            return Returned(is_unsure=False)
+        session.pipelined = 0  # The batcher can answer before this node has applied the entry.
+        self.waits.jobs.append((session, effect.job))
+        return self._wait(session)
 
-        The name covers the earlier calls for the sequence: once a retry has set another value, it skips no later call.
-        """
-        locks, roaming = self._open.session.data.locks, self._open.session.data.roaming
-        statement = first = locks.session, locks.sequence  # A procedure has another identity after its first COMMIT.
-        if roaming is not None and statement == (roaming.ticket.session, roaming.repetition[0]):
-            first = locks.session, roaming.repetition[1]
-        before = self._setvals.get(setval.counter, first)
-        name = self._setvals[setval.counter] = blake2b(repr((before, setval)).encode(), digest_size=16).digest()
-        return replace(setval, call=(name, self._services.access.newest_view.version, *statement))
+    def _take_copy_limit(self, session: OpenSession, effect: CopyLimit) -> Answer:
+        session.spent_ms = effect.spent_ms
+        if self._clock() < session.deadline():
+            return None
+        session.interrupt(Reason.TIME)
+        return session.why_interrupted()
+
+    def _emit(self, session: OpenSession, effect: Emit) -> Answer:
+        if (reply := effect.reply).completion is None and reply.error is None:
+            return self._wait_long(session, effect)
+        if (failure := session.work.finish()) is not None:
+            log.error("internal error after a reply", exception=without_message(failure))
+        return self._reply(session, reply)
+
+    def _fail(self, session: OpenSession, _: End) -> Answer:
+        """The steps have ended without a final reply."""
+        request, error = session.request, session.work.take_failure()
+        if isinstance(error, MemoryError):
+            error = QueryMemoryError("the operating system has refused the node more memory")
+        elif not isinstance(error, MyNodeError):
+            error = error or InvariantViolation("the statement has ended without a reply")
+            log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
+            error = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
+        info, status = ErrorInfo.of(error), session.session.transaction_status
+        return self._reply(session, StatementReply(session.id, request.sequence, 0, error=info, transaction=status))
+
+    def _reply(self, session: OpenSession, reply: StatementReply) -> Answer:
+        if session.connection.overflow:  # Its client has not read the earlier replies.
+            self.nursery.start_soon(self._put_final, session, reply)
+        else:
+            self._answered.append((session, reply, True))
+        return _WAITS
+
+    async def _put_final(self, session: OpenSession, reply: StatementReply) -> None:
+        await session.connection.put(reply)
+        self._answered.append((session, reply, False))
+        self._front.offer(_WAKE_UP)
+
+    # --- waiting ------------------------------------------------------------------------------------------------------
+
+    def _wait(self, session: OpenSession) -> Answer:
+        if (deadline := session.deadline()) < self.deadline:
+            self.deadline = deadline
+        return _WAITS
+
+    def _wait_long(self, session: OpenSession, effect: object) -> Answer:
+        session.pipelined, session.long_wait = 0, partial(self._long_waits.perform, session, effect)
+        if not session.has_task:
+            session.has_task = True
+            self.nursery.start_soon(self._follow, session)
+        return self._wait(session)
+
+    async def _follow(self, session: OpenSession) -> None:
+        """The task of a statement. It goes on with the statement for as long as that needs a task."""
+        while (wait := session.long_wait) is not None:
+            answers, session.long_wait, wait = [await _answer_of(wait)], None, None
+            deadline = self.deadline
+            with self._front.dispatcher:
+                self._advance(session, answers.pop())
+                if session.long_wait is None or self.deadline < deadline:
+                    self._front.offer(_WAKE_UP)
+        session.has_task = False
+
+    def look_at_deadlines(self, sessions: Iterable[OpenSession], now: float) -> None:
+        """Interrupt the statements whose time is up. The sessions must be all that the front has."""
+        self.deadline = inf
+        for session in sessions:
+            if session.is_running and session.reason is None:
+                if (deadline := session.deadline()) <= now:
+                    self.interrupt(session, Reason.TIME)
+                else:
+                    self.deadline = min(self.deadline, deadline)
+
+    def interrupt(self, session: OpenSession, reason: Reason) -> None:
+        """End the running statement early, if there is one. It learns why at the effect for which it waits."""
+        if session.is_running:
+            session.interrupt(reason)
+            if self.waits.forget(session):
+                is_job = type(session.activity.effect) is RunInBatch
+                self.waits.ready.append((session, Returned(is_unsure=True) if is_job else session.why_interrupted()))
+
+
+async def _answer_of(wait: Callable[[], Awaitable[Answer]]) -> Answer:
+    """An error is an answer too, which the step raises."""
+    try:
+        return await wait()
+    except MyNodeError as error:
+        return error.with_traceback(None)
+    except Exception as error:
+        return error
+
+
+def _take_limit(session: OpenSession, _: Limit) -> None:
+    session.take_limit()
+
+
+def _go_on(session: OpenSession, _: GoOn) -> bool:
+    return session.go_on()
+
+
+def _announcement(session: OpenSession, _: Announcement) -> Answer:
+    data = session.session.data
+    return None if data.roaming is None else announce_effect(data, data.roaming)

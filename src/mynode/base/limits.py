@@ -172,8 +172,7 @@ SHORT_PARAMETER_BYTES: Final = 64 * KIB
 SHORT_ROWS_BYTES: Final = 64 * KIB
 SHORT_RESULT_BYTES: Final = 64 * KIB
 SHORT_WRITES_BYTES: Final = 1 * MIB
-"""A statement with a longer text, larger parameters, more rows, a larger stored result or more writes leaves its batch.
-A pure query (`session.queries`) may have a longer text, since those of ORMs name every column."""
+"""The batcher takes no statement with a longer text, or more bytes of parameters, rows, result or writes."""
 SHORT_TRANSACTION_READS: Final = 512
 SHORT_TRANSACTION_BYTES: Final = 64 * KIB
 """A transaction that has read more keys and ranges, or whose reads and writes have more bytes, commits alone."""

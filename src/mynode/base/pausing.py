@@ -3,7 +3,7 @@
 Code with a long loop only calls `pause_if_due()` in it. Most calls return at once. When the work has used its turn of a
 few milliseconds, the call first lets other tasks run; it raises an error if the statement was cancelled meanwhile.
 
-    actor ── drives ──► paced(steps) ── a turn ──► greenlet: steps.send(…) ─► … ─► pause_if_due()
+    actor ── drives ──► Work.advance ── a turn ──► greenlet: steps.send(…) ─► … ─► pause_if_due()
       ▲                      │ yields Pause                                              │
       └─ runs other tasks ◄──┴──────────── switches back, and the stack stays as it is ◄─┘
 
@@ -20,20 +20,23 @@ import threading
 from bisect import bisect_left
 from collections.abc import Callable, Collection, Generator, Iterable, Iterator, Mapping
 from contextlib import contextmanager
+from contextvars import Context
 from itertools import chain, count, islice
 from time import perf_counter
-from typing import Any, Final, NoReturn, Protocol
+from types import NoneType
+from typing import Any, Final, Protocol
 
 from greenlet import GreenletExit, getcurrent, greenlet
+from msgspec import Struct
 
-from mynode.base.errors import MyNodeError
+from mynode.base.errors import InvariantViolation, MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.invariant import invariant
+from mynode.base.invariant import invariant, unreachable
 
 TURN_S: Final = 0.002
 """How long work runs before it pauses."""
 _LONG_TURN_S: Final = 0.008
-"""A batch of short statements holds up the event loop for about as long."""
+"""A turn of rpc_front holds up the event loop for about as long."""
 _FEW_ITEMS: Final = 4
 MOST_AT_ONCE: Final = 16
 _SORTED_AT_ONCE: Final = 8_192
@@ -41,7 +44,7 @@ _QUICK_ITEMS: Final = 256
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
 _MOST_IDLE: Final = 256
-"""How many idle workers a thread keeps. Each running statement needs one, and a new one maps memory for its stack."""
+"""How many idle workers a thread keeps. Each paused statement needs one, and a new one maps memory for its stack."""
 
 
 class _Clock:
@@ -70,8 +73,12 @@ class Pause(Frozen):
     """The effect that lets other tasks run. Its answer is None."""
 
 
+class End(Frozen):
+    """Instead of an effect: the steps have returned, or raised an exception."""
+
+
 _PAUSE: Final = Pause()
-_DONE: Final = object()
+END: Final = End()
 _NO_LOANS: Final[Mapping[object, Any]] = {}
 
 
@@ -98,8 +105,8 @@ def _look_closer() -> None:
 def prolong_turn() -> None:
     """Let this turn last `_LONG_TURN_S`. A further call in the same turn does nothing.
 
-    For work that a short statement does only once, such as planning. Pausing it would make the statement a long one,
-    which takes a tenth longer.
+    For work that a short statement does only once, such as planning. After a pause, the statement needs a task, and
+    waits behind the long ones.
     """
     worker = getcurrent()
     if isinstance(worker, _Worker):
@@ -184,9 +191,9 @@ def borrowed[Lent: Loan](make: Callable[[], Lent]) -> Lent:
     worker = getcurrent()
     if not isinstance(worker, _Worker):
         return make()
-    if make not in worker.loans:
-        worker.loans = {**worker.loans, make: make()}
-    loan: Lent = worker.loans[make]
+    if make not in (work := worker.work).loans:
+        work.loans = {**work.loans, make: make()}
+    loan: Lent = work.loans[make]
     return loan
 
 
@@ -271,26 +278,21 @@ def pause_to_clean_up() -> None:
 
 
 class _Worker(greenlet):
-    """Runs generators, one after another, on its own stack, and passes their effects to the caller of `paced`.
+    """Runs one step of a `Work` after another, on its own stack.
 
-    Invariant: it either works for one call of `paced`, or is idle in `_idle.workers`, or is garbage.
+    Invariant: it either is in the middle of a step of `work`, or is idle in `_idle.workers`, or is garbage.
 
     Attributes:
         began, due: when its turn began, and when it ends.
-        result: what the last generator returned.
-        error: what the last generator raised instead.
-        loans: see `borrowed`.
         end: the reason why the statement was ended during a pause in `empty`, until it can be raised.
         pauses_left: given in `without_waits`.
     """
 
+    work: Work
     began: float
     due: float
-    result: Any = None
-    error: BaseException | None = None
     end: BaseException | None = None
     pauses_left: float | None = None
-    loans: Mapping[object, Any] = _NO_LOANS
 
     def pause_if_due(self) -> None:
         self._raise_end()
@@ -301,64 +303,58 @@ class _Worker(greenlet):
             if self.pauses_left < 1:
                 raise TooLongError("the work needs another pause")
             self.pauses_left -= 1
-        self.parent.switch(_PAUSE)
+        self._yield(_PAUSE)
 
     def wait_for(self, effect: object) -> Any:
         self._raise_end()
-        return self.parent.switch(effect)
+        return self._yield(effect)
 
     def pause_to_clean_up(self) -> None:
         if _clock.now() >= self.due:
             try:
-                self.parent.switch(_PAUSE)
+                self._yield(_PAUSE)
             except BaseException as error:
                 self.end = error
 
-    def run(self, steps: Generator[Any, Any, Any]) -> None:
+    def _yield(self, effect: object) -> Any:
+        """Hand the effect to the caller of `Work.advance`, and keep this stack until the answer comes."""
+        work = self.work
+        work.stack = self
+        self.parent.switch(effect)
+        work.stack = None
+        if isinstance(work.answer, BaseException):
+            raise work.take_answer()
+        return work.take_answer()
+
+    def run(self) -> None:
         while True:
-            try:
-                self._drive(steps)
-            except StopIteration as stop:
-                self.result = stop.value
-            except GreenletExit:  # It is garbage.
-                return
-            except BaseException as error:
-                self.error = error
-            if self.loans:
-                self._give_back()
-                self.loans = _NO_LOANS
-            del steps
-            steps = self.parent.switch(_DONE)
+            self.parent.switch(self._step(self.work))
 
-    def _drive(self, steps: Generator[Any, Any, Any]) -> NoReturn:
-        """Run `steps` to the end. Always raises: `StopIteration` with the result, or the error of `steps`."""
-        switch, send = self.parent.switch, steps.send
-        effect = send(None)
-        while True:
-            if self.loans:
-                self._give_back()
-            try:
-                if self.end is not None:
-                    self.end_at_effect()
-                answer = switch(effect)
-            except BaseException as error:
-                effect = steps.throw(error)
-            else:
-                effect = send(answer)
-
-    def _give_back(self) -> None:
-        for loan in self.loans.values():
-            loan.give_back()
-
-    def end_at_effect(self) -> None:
-        """Raise what was thrown during a clean-up, unless it is an error for the client.
-
-        The effect may be the statement's last reply, and nothing would catch a second error there. The driver, which
-        knows what the effect is, ends the statement again if that is still needed.
-        """
-        if isinstance(self.end, MyNodeError):
-            self.end = None
-        self._raise_end()
+    def _step(self, work: Work) -> object:
+        """Resume the generator. Returns what it yields, or `END`."""
+        try:
+            steps = work.steps
+            effect = (steps.throw if isinstance(work.answer, BaseException) else steps.send)(work.take_answer())
+            while self.end is not None:
+                # An error for the client is dropped. The effect may be the last reply, where nothing would catch it.
+                # The driver, which knows what the effect is, ends the statement again if that is still needed.
+                work.answer, self.end = self.end, None
+                if not isinstance(work.answer, MyNodeError):
+                    effect = steps.throw(work.take_answer())
+                work.answer = None
+        except StopIteration as stop:
+            work.answer = stop.value
+        except GreenletExit:  # It is garbage.
+            raise
+        except BaseException as error:
+            work.failure = error
+        else:
+            return effect
+        finally:
+            for loan in work.loans.values():
+                loan.give_back()
+        self.end = None
+        return END
 
     def _raise_end(self) -> None:
         if self.end is not None:
@@ -376,105 +372,93 @@ class _Idle(threading.local):
 _idle: Final = _Idle()
 
 
-def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[Effect | Pause, Answer, T]:
-    """The same generator, which also yields `Pause` when it calls `pause_if_due` at the end of its turn.
+class Work(Struct, eq=False):
+    """A generator whose code can pause and wait at any depth. It has a stack of its own only while it does.
 
-    An error that is thrown into the generator at a pause is raised by that call, so that `finally` blocks run. If the
-    generator is not run to its end, it must be closed, in the thread that started it.
+    If it is not run to its end, it must be closed, in the thread that has advanced it.
+
+    Attributes:
+        variables: the context in which it runs.
+        answer: the answer on its way to the steps; after their end, what they have returned.
+        failure: what they have raised instead.
+        loans: see `borrowed`.
     """
-    workers = _idle.workers
-    worker = workers.pop() if workers else _Worker()
-    worker.parent = driver = getcurrent()
-    worker.gr_context = driver.gr_context
-    resume: Callable[[Any], Any] = worker.switch
-    argument: Any = steps
-    effect: Any = None
-    try:
-        while True:
-            worker.began = began = _clock.now()
-            worker.due = began + _clock.turn
-            effect = resume(argument)
-            argument = None
-            if effect is _DONE:
-                break
-            try:
-                argument = yield effect
-            except GeneratorExit as closing:
-                effect = worker.throw(closing)
-                while effect is _PAUSE:
-                    effect = worker.switch(None)
-                invariant(effect is _DONE, "a generator that is closed yields nothing more")
-                raise
-            except BaseException as error:
-                resume, argument = worker.throw, error
-            else:
-                resume = worker.switch
-        if worker.error is not None:
-            raise worker.error
-        result: T = worker.result
-        return result
-    finally:
-        worker.result = worker.error = worker.end = None
-        if effect is _DONE and len(workers) < _MOST_IDLE:
+
+    steps: Generator[Any, Any, Any]
+    variables: Context | None
+    answer: Any = None
+    failure: BaseException | None = None
+    loans: Mapping[object, Any] = _NO_LOANS
+    stack: _Worker | None = None
+
+    def advance(self, answer: object = None) -> Any:
+        """Give the steps the answer to their last effect, and return the next one, or `END`.
+
+        An answer that is an exception is raised where they wait, so that `finally` blocks run.
+        """
+        workers = _idle.workers
+        if (worker := self.stack) is None:  # Otherwise it may have paused inside another context, which it keeps.
+            worker = workers.pop() if workers else _Worker()
+            worker.work, worker.gr_context = self, self.variables
+        worker.parent, self.answer = getcurrent(), answer
+        worker.began = began = _clock.now()
+        worker.due, answer = began + _clock.turn, None
+        effect = worker.switch()
+        if self.stack is None and len(workers) < _MOST_IDLE:
+            worker.work, worker.gr_context = NO_WORK, None
             workers.append(worker)
+        return effect
+
+    def take_answer(self) -> Any:
+        """The `answer`. No variable may keep it: an error has the frames in its traceback, and they keep views."""
+        answer, self.answer = self.answer, None
+        return answer
+
+    def take_failure(self) -> BaseException | None:
+        """The `failure`, likewise."""
+        failure, self.failure = self.failure, None
+        return failure
+
+    def finish(self) -> Exception | None:
+        """Let the steps return after their last effect, without pauses. Returns what has gone wrong instead."""
+        try:
+            variables = self.variables
+            effect = next(self.steps, END) if variables is None else variables.run(next, self.steps, END)
+        except Exception as error:
+            return error
+        return None if effect is END else InvariantViolation("an effect follows the last one")
+
+    def close(self) -> None:
+        """End the steps wherever they are."""
+        effect = self.advance(GeneratorExit())
+        while effect is _PAUSE:
+            effect = self.advance()
+        invariant(effect is END, "a generator that is closed yields nothing more")
+        if not isinstance(failure := self.take_failure(), (GeneratorExit, NoneType)):
+            raise failure
 
 
-class Overrun[T](Frozen):
-    """A call of `each_in_turn` that has not ended. It waits for the answer to `effect`, which `steps` take."""
-
-    item: T
-    effect: Any
-    steps: Generator[Any, Any]
+NO_WORK: Final = Work((each for each in range(0)), None)
 
 
-def each_in_turn[T](
-    items: Iterable[T], work: Callable[[T], None], rest: Callable[[T], Generator[Any, Any]]
-) -> Generator[Overrun[T] | None]:
-    """Call `work` for each item, all on one stack. Yields None when other tasks may run.
-
-    A call that waits, or that lasts for a whole turn, keeps that stack and is yielded as an `Overrun`. Nothing is
-    undone: whoever takes it drives its steps like those of `paced`. They end the call, and go on with `rest(item)`.
-    The other items get a new stack.
-    """
-    left = iter(items)
-    while True:
-        calls: _Calls[T] = _Calls()
-        steps, paused = paced(calls.make(left, work, rest)), None
-        for effect in steps:
-            if calls.item is not None and (effect is not _PAUSE or calls.item is paused):
-                calls.is_overrun = True
-                yield Overrun(calls.item, effect, steps)
-                break
-            paused = calls.item
-            try:
-                yield None
-            except GeneratorExit:
-                steps.close()
-                raise
-        else:
-            return
-
-
-class _Calls[T]:
-    """The calls of `each_in_turn` on one stack. `item` is that of the running one."""
-
-    item: T | None = None
-    is_overrun = False
-
-    def make(
-        self, items: Iterator[T], work: Callable[[T], None], rest: Callable[[T], Generator[Any, Any]]
-    ) -> Generator[Any, Any]:
-        for item in items:
-            self.item = item
-            work(item)
-            if self.is_overrun:
-                if isinstance(worker := getcurrent(), _Worker):
-                    worker.end_at_effect()  # It may have been closed during a clean-up.
-                return (yield from rest(item))
-            if _clock.now() >= _clock.due:
-                self.item = None
-                _look_closer()
-        return None
+def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[Effect | Pause, Answer, T]:
+    """The same generator as a `Work`. It also yields `Pause`, and the effects of `wait_for`."""
+    work = Work(steps, getcurrent().gr_context)
+    effect = work.advance()
+    while effect is not END:
+        try:
+            work.answer = yield effect
+        except GeneratorExit:
+            work.close()
+            raise
+        except BaseException as error:
+            work.answer = error
+        effect = None
+        effect = work.advance(work.take_answer())
+    if work.failure is not None:
+        raise work.take_failure() or unreachable("it has failed")
+    result: T = work.answer
+    return result
 
 
 @contextmanager

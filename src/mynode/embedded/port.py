@@ -25,7 +25,6 @@ from mynode.embedded.share import Share
 from mynode.listener.port import BACKLOG, Port
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 from mynode.relation.roles import SUPERUSER
 
 
@@ -75,19 +74,16 @@ async def _follow_node(share: Share, listening: socket.socket, verifier: Verifie
 async def _serve(listening: socket.socket, verifier: Verifier, closed: Future[None], node: EmbeddedTransport) -> None:
     if closed.done():
         return
-    switchboard = Switchboard(node.sessions)
     postgres = PostgresServer(
         node.sessions,
         SystemRandom(),
         max_clients=connections_per_protocol(),
         logins=_PortLogins(node.sessions, verifier),
-        switchboard=switchboard,
     )
     port = Port(None, postgres, _hang_up, None, allows_plain=True)
     listener = trio.SocketListener(trio.socket.from_stdlib_socket(listening.dup()))
     keep_from_children(listener.socket)
     async with listener, trio.open_nursery() as nursery:
-        nursery.start_soon(switchboard.run)
         nursery.start_soon(trio.serve_listeners, port.serve, [listener])
         await answered(closed)
         nursery.cancel_scope.cancel()

@@ -43,7 +43,6 @@ from mynode.listener.client_hello import MAX_HELLO_BYTES, offered_protocols
 from mynode.listener.http import serve_http
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.server import PostgresServer, ProtocolServer
-from mynode.postgres.switchboard import Switchboard
 from mynode.rpc.http2 import goodbye
 lazy from mynode.rpc.server import GrpcServer
 
@@ -119,7 +118,6 @@ async def serve(
         certificates=certificates,
         logins=logins,
     )
-    switchboard = Switchboard(sessions)
     postgres = PostgresServer(
         sessions,
         SystemRandom(),
@@ -127,7 +125,6 @@ async def serve(
         certificates=certificates,
         allows_plain=allows_plain,
         logins=logins,
-        switchboard=switchboard,
     )
     http = partial(serve_http, cluster=cluster, logins=logins, keyring=keyring)
     port = Port(grpc, postgres, http, certificates, allows_plain=allows_plain)
@@ -135,7 +132,6 @@ async def serve(
     bound = Address(*listeners[0].socket.getsockname()[:2])
     async with trio.open_nursery() as nursery:
         connections = await shielded_nursery(nursery)
-        connections.start_soon(switchboard.run)
         try:
             log.info("listening", address=str(bound))
             task_status.started(bound)

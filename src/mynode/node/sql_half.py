@@ -7,13 +7,13 @@ from dataclasses import dataclass
 from functools import partial
 
 from mynode.actors.auxiliary.notifier import NotifierActor
-from mynode.actors.plumbing.batch_runner import BatchRunner, Waiter
 from mynode.actors.plumbing.cleaner import Cleaner
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.cluster_services import ClusterServices
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.host import NodeHost
 from mynode.actors.plumbing.lock_service import FrontLocks
+from mynode.actors.plumbing.long_waits import LongWaits
 from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.open_session import OpenSession, Timeouts
@@ -43,7 +43,7 @@ from mynode.actors.shared.pace import Pacer
 from mynode.actors.shared.releases import PeerReleases
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.actors.shared.tracer import Post, Traces
-from mynode.actors.sql_session import Services
+from mynode.actors.sql_session import StatementRunner
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError
@@ -216,15 +216,23 @@ class SqlHalf:
     def make_front(self, locks: FrontLocks) -> RpcFrontActor:
         """The actor rpc_front, with this part for its locks."""
         front, core, access, random = self.front_inbox, self.core, self.access, self._surroundings.random
-        waits: ShortWaits[Waiter] = ShortWaits(
+        waits = ShortWaits(
             self.identity.node_id, front=front, batcher=core.batcher, access=access, post=core.post, random=random
         )
-        return RpcFrontActor(
-            services=Services(front, access, self._cluster, self.scheduler, self.alarms, core.traces, random),
-            batches=BatchRunner(
-                waits, access=access, scheduler=self.scheduler, locks=locks, statistics=self.registry.statistics
-            ),
+        runner = StatementRunner(
+            waits,
+            LongWaits(access, self._cluster, self.scheduler, core.traces, random),
+            front=front,
+            access=access,
             locks=locks,
+            scheduler=self.scheduler,
+            statistics=self.registry.statistics,
+        )
+        return RpcFrontActor(
+            inbox=front,
+            runner=runner,
+            locks=locks,
+            alarms=self.alarms,
             make_session=self._session_maker(),
             session_count=self._session_count,
             sessions_beside=core.workers.session_count,
@@ -253,6 +261,6 @@ class SqlHalf:
             connection.pid = session.data.number
             session.data.backend.attach(session_id, partial(connection.signal, session_id), connection.client, now())
             connection.client.cursors = session.data.cursors.by_name
-            return open_session(session, connection, wake)
+            return open_session(session_id, session, connection, wake)
 
         return make

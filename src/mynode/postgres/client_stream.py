@@ -3,8 +3,10 @@
 from __future__ import annotations
 
 import os
+import socket
 import ssl
-from contextlib import suppress
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager, suppress
 from typing import Final
 
 import trio
@@ -13,6 +15,10 @@ from mynode.actors.plumbing.logins import Caller
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
 from mynode.base.security.certificates import ServerContext
+from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.poller import open_poller
+from mynode.loop.sockets import PolledSocket, Receiver
+from mynode.loop.streams import PumpedStream, pumped
 from mynode.loop.tls import Tls
 
 RECEIVE_BYTES: Final = 64 * 1024
@@ -21,33 +27,23 @@ _QUIET_S: Final = 0.02
 
 
 class ClientStream:
-    """A `ByteStream` over TCP or TLS. `encrypt` switches from the first to the second. It owns the given stream.
+    """A stream over TCP or TLS. `encrypt` switches from the first to the second. It owns the given stream.
 
     Attributes:
         descriptor: that of the socket; -1 if it is closed, or the stream is of another kind.
-        sending_bytes: the size of the data for which `flush` waits.
 
     Invariant: `_unsent` is sent before anything else. It is encrypted already.
     """
 
-    __slots__ = ("_is_cut_off", "_stream", "_tls", "_unsent", "descriptor", "sending_bytes")
+    __slots__ = ("_is_cut_off", "_stream", "_tls", "_unsent", "descriptor")
 
     def __init__(self, stream: trio.abc.Stream) -> None:
         self._stream = stream
         self._tls: Tls | None = None
         self._unsent: bytes | bytearray | memoryview = b""
-        self.sending_bytes = 0
         self._is_cut_off = False
         """Whether a send has not ended. The client would take any further bytes for the rest of it."""
         self.descriptor = stream.socket.fileno() if type(stream) is trio.SocketStream else -1
-
-    def receive_nowait(self) -> bytes:
-        """The data that has arrived, if any. Only `receive_some` reports the end of the stream, and errors."""
-        try:
-            data = os.read(self.descriptor, RECEIVE_BYTES)
-        except OSError:
-            return b""
-        return data if self._tls is None else self._tls.decrypt(data)
 
     async def receive_some(self, max_bytes: int = RECEIVE_BYTES) -> bytes | bytearray:
         """The next data; empty at the end of the stream. With TLS, it can be longer by one record."""
@@ -66,8 +62,8 @@ class ClientStream:
                 return os.read(self.descriptor, max_bytes)
         return await self._stream.receive_some(max_bytes)
 
-    def send_nowait(self, data: bytes | bytearray | memoryview) -> bool:
-        """Whether the socket has taken all of the data. If not, `flush` must come next, and sends the rest."""
+    def _send_nowait(self, data: bytes | bytearray | memoryview) -> bool:
+        """Whether the socket has taken all of the data. If not, `_flush` must come next, and sends the rest."""
         if self._tls is not None:
             data = self._tls.encrypt(data)
         try:
@@ -76,20 +72,37 @@ class ClientStream:
             self._unsent = data
         return not self._unsent
 
-    async def flush(self) -> None:
-        """Send what `send_nowait` has left."""
+    async def _flush(self) -> None:
         if self._unsent:
             data, self._unsent, self._is_cut_off = self._unsent, b"", True
-            self.sending_bytes = len(data)
             await self._stream.send_all(data)
-            self._is_cut_off, self.sending_bytes = False, 0
+            self._is_cut_off = False
 
     async def send_all(self, data: bytes | bytearray | memoryview) -> None:
         """Send without a task switch if the socket takes everything at once."""
         if self._unsent:
-            await self.flush()
-        if not self.send_nowait(data):
-            await self.flush()
+            await self._flush()
+        if not self._send_nowait(data):
+            await self._flush()
+
+    @asynccontextmanager
+    async def line(self, receiver: Receiver, dispatcher: Dispatcher) -> AsyncIterator[PolledSocket | PumpedStream]:
+        """During the block, the connection is a line that hands what arrives to the receiver."""
+        if self.descriptor < 0:
+            async with pumped(self, receiver, dispatcher) as pumped_line:
+                yield pumped_line
+            return
+        async with open_poller(dispatcher) as poller:
+            borrowed = socket.socket(fileno=self.descriptor)
+            borrowed.setblocking(False)
+            line = PolledSocket(poller, borrowed, receiver, self._tls)
+            try:
+                yield line
+            finally:
+                self._is_cut_off = bool(line.unsent_bytes)
+                line.stop()
+                line.release()
+                borrowed.detach()
 
     async def close(self, last: bytes = b"", *, lingers: bool = False) -> None:
         """Send the last bytes if the client still reads, end TLS with its close_notify, and close the connection.
@@ -128,11 +141,6 @@ class ClientStream:
         if not isinstance(stream, trio.SocketStream):
             return Caller("", is_here=True)
         return Caller.of(stream.socket.getpeername(), stream.socket.getsockname(), certificate)
-
-    @property
-    def has_ended(self) -> bool:
-        """Whether TLS has read the end of the client's data. A poll of the socket would not show that."""
-        return self._tls is not None and self._tls.has_ended
 
     @property
     def is_encrypted(self) -> bool:

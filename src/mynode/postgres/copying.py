@@ -38,6 +38,7 @@ from mynode.relation.records import StoredRows
 from mynode.session.api import ColumnInfo, ErrorInfo, Row, TransactionStatus
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.keywords import always_quoted, string_literal
+from mynode.sql.syntax.outline import Kind
 from mynode.sql.syntax.parser import parse
 from mynode.values.output import Encode
 from mynode.values.sizes import estimated_bytes, has_long_value
@@ -99,7 +100,7 @@ class Copying:
 
     async def _give(self, copy: ast.Copy, *, is_last: bool) -> int:
         query = copy.query or select_of(copy, await self._names(copy))
-        await self._session.enter(query, is_last=is_last)
+        await self._session.enter(query, Kind.QUERY, is_last=is_last)
         self._session.start(query, takes_records=True)
         out, is_binary = self._exchange, copy.options.format is ast.CopyFormat.BINARY
         writer: CopyWriter | None = None
@@ -162,7 +163,7 @@ class Copying:
         if is_last and session.status is TransactionStatus.IDLE and not session.is_implicit:
             is_atomic = (await session.run("SHOW copy_from_atomic_enabled")).rows[0] == ("on",)
         if is_atomic:
-            await session.enter("COPY", is_last=False)
+            await session.enter("COPY", Kind.COPY, is_last=False)
             await session.run(DEFER_REFERENCES)
         insert = _Insert(self._exchange, session, copy, columns)
         if copy.condition:

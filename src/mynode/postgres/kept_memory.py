@@ -37,14 +37,16 @@ class Share:
         incomplete_bytes: the request that has not arrived completely.
         named: the client's statements and portals.
         named_bytes: their size, as of the last `count`.
+        is_too_large: whether `scope` has been cancelled for that.
     """
 
     scope: trio.CancelScope
     memory: KeptMemory
-    transit_bytes: Callable[[], int]
+    transit_bytes: Callable[[], int] = int
     incomplete_bytes: int = 0
     named: Sequence[Mapping[str, _Named]] = ()
     named_bytes: int = 0
+    is_too_large: bool = False
     _new_bytes: int = 0
 
     def add(self, new: _Named) -> None:
@@ -75,10 +77,10 @@ class KeptMemory:
         self._shares: set[Share] = set()
 
     @contextmanager
-    def share(self, transit_bytes: Callable[[], int] = int) -> Iterator[Share]:
+    def share(self) -> Iterator[Share]:
         """The share of a new client, until the end of the block. Raises `QueryMemoryError` if it becomes too large."""
         with trio.CancelScope() as scope:
-            share = Share(scope, self, transit_bytes)
+            share = Share(scope, self)
             self._shares.add(share)
             try:
                 yield share
@@ -99,6 +101,7 @@ class KeptMemory:
             if sum(sizes.values()) - max(transit.values()) + self._common_bytes() <= self._limit_bytes:
                 return
             self._shares.discard(largest := max(sizes, key=sizes.__getitem__))
+            largest.is_too_large = True
             largest.scope.cancel()
 
     def note_transit(self, size_bytes: int) -> None:

@@ -49,7 +49,7 @@ async def log_in(stream: ClientStream, reader: RequestReader, login: Checker, en
 async def _answer(stream: ClientStream, reader: RequestReader) -> bytes:
     """The client's next message, which must be a short password message."""
     while True:
-        for request in reader.requests():
+        for request in reader.requests(most=1):
             if isinstance(request, Password):
                 return request.data
             raise ProtocolViolationError("expected a password response")

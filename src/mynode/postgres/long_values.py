@@ -11,6 +11,7 @@ import trio
 
 from mynode.base.limits import PORTION
 from mynode.base.pausing import with_pauses
+from mynode.loop.driver import in_task
 from mynode.postgres.exchange import Exchange
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import Row, Value
@@ -66,4 +67,4 @@ async def send_long(exchange: Exchange, kind: bytes, prepare: Callable[[], Piece
     for piece in body():
         exchange.replies += piece
         await exchange.flush_if_large()
-        await trio.lowlevel.checkpoint()
+        await in_task(trio.lowlevel.checkpoint)

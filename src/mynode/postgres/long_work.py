@@ -1,12 +1,13 @@
 """Runs the long work of connections, such as splitting a script into statements, without blocking the node.
 
 Statements run in a session, which takes turns with others (`actors.shared.scheduler`). But the text of a request is
-read before that, in the connection's own task, and one request can have 134 MiB.
+read before that, by its connection, and one request can have 134 MiB.
 """
 
 from __future__ import annotations
 
 from collections.abc import Callable, Generator
+from functools import partial
 from time import perf_counter
 from typing import Final
 
@@ -14,6 +15,7 @@ import trio
 
 from mynode.base.limits import LONG_BYTES, PORTION
 from mynode.base.pausing import Pause, paced
+from mynode.loop.driver import in_task
 
 _SLOW_S: Final = 0.02
 _REST_S: Final = 0.002
@@ -31,6 +33,10 @@ async def in_turns[T](length: int, work: Callable[[], T]) -> T:
     """
     if length <= PORTION:
         return work()
+    return await in_task(partial(_with_pauses, length, work))
+
+
+async def _with_pauses[T](length: int, work: Callable[[], T]) -> T:
     steps = paced(_steps(work))
     try:
         while True:

@@ -14,6 +14,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
+from mynode.base.limits import PORTION
 from mynode.base.sql_errors import DuplicatePreparedStatementError, InvalidStatementNameError
 from mynode.postgres.portals import Portal
 from mynode.postgres.statements import Statement
@@ -53,7 +54,8 @@ class Names:
         """See `ProtocolNames.prepare`."""
         if name in self.statements:
             raise DuplicatePreparedStatementError(f'prepared statement "{name}" already exists')
-        statement = self.statements[name] = Statement(sql, prepare=whole)
+        statement = self.statements[name] = Statement.of(sql)
+        statement.prepare = whole
         statement.describe(types, columns)
         self._keep(statement)
 
@@ -84,7 +86,8 @@ class Names:
         """Add a new portal."""
         portal.number, self.portals[portal.name] = self.binds, portal
         self.binds += 1
-        self._keep(portal)
+        if portal.name or portal.kept_bytes > PORTION:
+            self._keep(portal)
 
     def portal_names(self) -> Iterable[str]:
         """See `ProtocolNames.portal_names`."""
@@ -96,5 +99,7 @@ class Names:
 
     def close_portals(self, binds: int = 0) -> None:
         """See `ProtocolNames.close_portals`."""
-        for name in [name for name, each in self.portals.items() if each.number >= binds] if self.portals else ():
+        if not binds:
+            self.portals.clear()
+        for name in [name for name, each in self.portals.items() if each.number >= binds]:
             del self.portals[name]

@@ -5,7 +5,7 @@
 | nothing follows it but Sync         | a normal statement: the client cannot fetch the rows after the limit         |
 | a query in an open transaction      | a cursor of the session (`session.cursors`), which the next Execute continues|
 | another statement in a transaction  | a normal statement: the rows after the limit wait here                       |
-| a short query without a portal name | the same, if it is pure (`session.queries`)                                  |
+| a short query without a portal name | the same, if it is pure                                                      |
 
 A query has the snapshot of its `Bind`. Usually `Execute` follows at once; otherwise `open` makes it a cursor.
 
@@ -31,7 +31,7 @@ from functools import lru_cache, partial
 from itertools import batched, groupby
 from typing import Final, TypeAlias
 
-from msgspec import Struct, field
+from msgspec import Struct
 
 from mynode.base.errors import (
     MyNodeError,
@@ -47,7 +47,7 @@ from mynode.postgres.formats import lacks_types, shape, with_types
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
-from mynode.postgres.session import PostgresSession, StatementFailed, first_word
+from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.postgres.statements import Statement
 from mynode.session.api import (
     ColumnInfo,
@@ -59,6 +59,7 @@ from mynode.session.api import (
 )
 from mynode.session.api import Portal as PortalRequest
 from mynode.sql.syntax.keywords import always_quoted
+from mynode.sql.syntax.outline import Kind
 from mynode.values.output import Encode
 from mynode.values.sizes import has_long_value
 
@@ -91,23 +92,18 @@ class Portal(Struct):
     formats: tuple[int, ...] = ()
     tells_columns: bool = False
     is_open: bool = False
-    rows: deque[bytes] = field(default_factory=deque)
+    rows: deque[bytes] | None = None
     completion: Completion | None = None
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
     number: int = -1
     row_bytes: int = 0
 
-    def has_run(self, completion: Completion, columns: Sequence[ColumnInfo]) -> None:
-        """Its whole result has been sent, in a round."""
-        self.tells_columns, self.encoders = False, shape(columns, self.formats)[1]
-        self.completion = _ALL_SENT if completion.tag.startswith("SELECT") else completion
-
 
 class Portals:
     """Runs the portals of one client.
 
-    Invariants: `_ahead` has the portals that run ahead, in order and at most `AHEAD_AT_MOST`, each with the messages
+    Invariants: `ahead` has the portals that run ahead, in order and at most `AHEAD_AT_MOST`, each with the messages
     before its result. `Exchange.replies` has the messages after the last result, so nothing may be sent before
     `settle`.
     """
@@ -115,21 +111,16 @@ class Portals:
     def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
         self._exchange = exchange
         self._session = session
-        self._ahead: _Ahead = []
-
-    @property
-    def is_ahead(self) -> bool:
-        """Whether statements wait for `settle`."""
-        return bool(self._ahead)
+        self.ahead: _Ahead = []
 
     def may_go_on(self, portal: Portal | None) -> bool:
         """Whether `portal`, the one bound last, can be described or run before `settle`."""
-        ahead = self._ahead
+        ahead = self.ahead
         return not ahead or (len(ahead) < AHEAD_AT_MOST and ahead[-1][0] is not portal)
 
     def is_executed(self, portal: Portal) -> bool:
         """Whether `portal`, the one bound last, has run or runs ahead."""
-        return portal.completion is not None or (bool(self._ahead) and self._ahead[-1][0] is portal)
+        return portal.completion is not None or (bool(self.ahead) and self.ahead[-1][0] is portal)
 
     def run_ahead(self, portal: Portal) -> bool:
         """Leave the statement for `settle`, and go on. Returns False if it must run in the usual way.
@@ -143,7 +134,7 @@ class Portals:
             or not portal.statement.can_run_ahead
         ):
             return False
-        self._ahead.append((portal, self._exchange.replies))
+        self.ahead.append((portal, self._exchange.replies))
         self._exchange.replies = bytearray()
         return True
 
@@ -152,9 +143,9 @@ class Portals:
 
         Raises the error of the first statement that fails. The messages after it are dropped.
         """
-        if not self._ahead:
+        if not self.ahead:
             return
-        ahead, self._ahead = self._ahead, []
+        ahead, self.ahead = self.ahead, []
         last, self._exchange.replies = self._exchange.replies, bytearray()
         single: _Ahead = []
         for bulk, (*alike,) in groupby(ahead, _bulk_of):
@@ -175,7 +166,7 @@ class Portals:
                 self._start(portal)
             for portal, before in started:
                 self._exchange.replies += before
-                await self.finish(portal, is_simple=False)
+                self._complete(portal, await self._receive(portal, 0, is_simple=False), 0)
 
     def _check_cancelled(self, before: bytearray) -> None:
         """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
@@ -218,63 +209,59 @@ class Portals:
     async def run(self, portal: Portal, max_rows: int, *, is_last: bool, is_simple: bool = False) -> None:
         """Run or continue the statement, and send at most `max_rows` rows. 0 means all."""
         session = self._session
-        if portal.completion is None:
+        if portal.completion is not None:
+            return await self._go_on(portal, max_rows)
+        if session.client.is_cancelled:
             session.check_cancelled()
-            if not portal.is_open and await session.enter(portal.statement.sql, is_last=is_last, is_simple=is_simple):
+        if (session.is_implicit or not is_last) and not portal.is_open:
+            sql, kind = portal.statement.sql, portal.statement.kind
+            if await session.enter(sql, kind, is_last=is_last, is_simple=is_simple):
                 self._take_columns(portal, (), is_simple=is_simple)
                 self._exchange.replies += replies.command_complete("BEGIN")
-                return
-            is_cursor = portal.is_open or (max_rows and session.is_in_transaction)
-            request = PortalRequest(portal.name, max_rows, portal.is_open) if is_cursor else None
-            self._start(portal, request)
-            sent = await self._receive(portal, max_rows, is_simple=is_simple)
-        elif session.status is TransactionStatus.FAILED:
-            await session.refuse()
-        elif not portal.encoders and portal.completion is not _ALL_SENT:
-            raise OperationRefusedError(f'portal "{portal.name}" cannot be run again')
-        else:
-            sent = 0
-            while portal.rows and (not max_rows or sent < max_rows):
-                self._exchange.replies += (row := portal.rows.popleft())
-                portal.row_bytes -= len(row) + _ROW_BYTES
-                sent += 1
-            if portal.completion is _ALL_SENT:
-                portal.completion = Completion(f"SELECT {sent}", sent)
-        self._complete(portal, sent, max_rows)
-
-    async def finish(self, portal: Portal, max_rows: int = 0, *, is_simple: bool) -> None:
-        """Send the result of a statement that has been started."""
+                return None
+        is_cursor = portal.is_open or (max_rows and session.is_in_transaction)
+        self._start(portal, PortalRequest(portal.name, max_rows, portal.is_open) if is_cursor else None)
         self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
+
+    async def _go_on(self, portal: Portal, max_rows: int) -> None:
+        """The statement has run, and only its waiting rows are left."""
+        if self._session.status is TransactionStatus.FAILED:
+            await self._session.refuse()
+        if not portal.encoders and portal.completion is not _ALL_SENT:
+            raise OperationRefusedError(f'portal "{portal.name}" cannot be run again')
+        sent = 0
+        while portal.rows and (not max_rows or sent < max_rows):
+            self._exchange.replies += (row := portal.rows.popleft())
+            portal.row_bytes -= len(row) + _ROW_BYTES
+            sent += 1
+        if portal.completion is _ALL_SENT:
+            portal.completion = Completion(f"SELECT {sent}", sent)
+        self._complete(portal, sent, max_rows)
 
     def _start(self, portal: Portal, request: PortalRequest | None = None, more: tuple[Row, ...] = ()) -> None:
         statement = portal.statement
         self._session.start(
-            statement.sql,
-            portal.parameters,
-            more=more,
-            is_bulk=bool(more),
-            portal=request,
-            types=statement.parameter_types,
-            known_columns=statement.known_columns,
-            takes_records=True,
-        )
+            statement.sql, portal.parameters, more=more, is_bulk=bool(more), portal=request,
+            types=statement.parameter_types, known_columns=statement.known_columns, takes_records=True,
+        )  # fmt: skip
 
     def _complete(self, portal: Portal, sent: int, max_rows: int) -> None:
         if (completion := portal.completion) is None:
             self._exchange.replies += replies.SUSPENDED
             return
-        self._exchange.tell(completion.notices)
-        has_more = portal.rows or is_suspended(completion, sent, max_rows)
-        self._exchange.replies += replies.SUSPENDED if has_more else replies.command_complete(completion.tag)
-        if completion.tag.startswith("SELECT"):
-            portal.completion = _ALL_SENT
-        elif completion.notices:
+        if completion.notices:
+            self._exchange.tell(completion.notices)
             portal.completion = replace(completion, notices=())
+        is_query = completion.tag.startswith("SELECT")
+        has_more = portal.rows or (0 < max_rows == sent and is_query)  # PostgreSQL does not look for more rows either.
+        self._exchange.replies += replies.SUSPENDED if has_more else replies.command_complete(completion.tag)
+        if is_query:
+            portal.completion = _ALL_SENT
 
     async def open(self, portal: Portal) -> None:
         """Let a query take its snapshot, before its first `Execute`."""
         await self.settle()
-        await self._session.enter(portal.statement.sql, is_last=False)
+        await self._session.enter(portal.statement.sql, portal.statement.kind, is_last=False)
         self._start(portal, PortalRequest(portal.name, 0, only_opens=True))
         try:
             completion = (await self._session.final_reply()).completion
@@ -299,30 +286,27 @@ class Portals:
                 reply = await self._session.next_reply()
             except StatementFailed as failed:
                 raise failed.in_protocol(is_simple=is_simple) from None
-            if reply.is_final and reply.columns and not self._session.is_in_transaction and lacks_types(reply.columns):
+            if reply.columns and lacks_types(reply.columns) and reply.is_final:
                 reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
-            room = max_rows - sent if max_rows else len(reply.rows)
-            is_long = room > 0 and has_long_value(reply.rows)
             try:
-                short = replace(reply, rows=()) if is_long else reply
-                others = self._encoded(portal, short, room, is_simple=is_simple)
-                self._exchange.replies += others.pop(0)  # A name would keep this copy while the client does not read.
-                if is_long:
-                    await send_long(
-                        self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, reply.rows[0]))
-                    )
+                if reply.columns is not None or portal.tells_columns:
+                    self._tell_of_columns(portal, reply, is_simple=is_simple)
+                if rows := reply.rows:
+                    if max_rows and len(rows) > max_rows - sent:
+                        waiting_bytes += self._keep_rows(portal, rows[max_rows - sent :])
+                        rows = rows[: max_rows - sent]
+                    if has_long_value(rows):
+                        await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, rows[0])))
+                    else:
+                        self._exchange.replies += data_rows(portal.encoders, rows)
+                    sent += len(rows)
             except MyNodeError as error:
                 self._session.check_unsent(reply, error)
                 raise
-            sent += min(room, len(reply.rows))
-            if others:
-                portal.rows += others
-                waiting_bytes += sum(map(len, others))
-                portal.row_bytes = waiting_bytes + _ROW_BYTES * len(portal.rows)
-            if reply.completion is not None:
-                portal.is_open = reply.completion.tag.startswith("PORTAL") and 0 < max_rows == sent
+            if (completion := reply.completion) is not None:
+                portal.is_open = (is_portal := completion.tag.startswith("PORTAL")) and 0 < max_rows == sent
                 if not portal.is_open:
-                    portal.completion = _without_portal(reply.completion)
+                    portal.completion = _without_portal(completion) if is_portal else completion
                     portal.parameters, portal.kept_bytes = (), ENTRY_BYTES
                 return sent
             if max_rows and sent == max_rows and not (portal.is_open or self._session.is_in_transaction):
@@ -340,27 +324,36 @@ class Portals:
 
         The write is committed, so this must not fail. If the types cannot be found, the values are described as texts.
         """
+        if self._session.is_in_transaction:
+            return columns
         described = statement.known_columns
         if not described:
             with suppress(StatementFailed, ShuttingDownError):
                 described = (await self._session.describe(statement.sql, statement.parameter_types)).columns or ()
         return with_types(columns, described)
 
-    def _encoded(self, portal: Portal, reply: StatementReply, room: int, *, is_simple: bool) -> list[bytes]:
-        """The messages for the first `room` rows of a reply together, then that for each other row."""
-        if reply.columns is None and portal.tells_columns and (reply.rows or _is_query(portal, reply)):
+    @staticmethod
+    def _keep_rows(portal: Portal, rows: Sequence[Row]) -> int:
+        """These are beyond the limit. Returns their size."""
+        messages = [data_rows(portal.encoders, (row,)) for row in rows]
+        portal.rows = portal.rows or deque()
+        portal.rows += messages
+        portal.row_bytes += (size_bytes := sum(map(len, messages))) + _ROW_BYTES * len(messages)
+        return size_bytes
+
+    def _tell_of_columns(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> None:
+        if reply.columns is not None:
+            self._take_columns(portal, reply.columns, is_simple=is_simple)
+        elif reply.rows or (reply.completion is not None and _has_no_columns(portal, reply.completion)):
             portal.tells_columns = False
             self._exchange.replies += replies.columns([])
-        elif reply.columns is not None or (reply.is_final and portal.tells_columns):
-            self._take_columns(portal, reply.columns or (), is_simple=is_simple)
-        encoders, rows = portal.encoders, reply.rows
-        if len(rows) <= room:
-            return [data_rows(encoders, rows)]
-        return [data_rows(encoders, rows[:room]), *[data_rows(encoders, (row,)) for row in rows[room:]]]
+        elif reply.completion is not None:
+            self._take_columns(portal, (), is_simple=is_simple)
 
     def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], *, is_simple: bool) -> None:
         if not portal.tells_columns:
-            check_columns(portal.statement.known_columns or columns, columns)
+            if (known := portal.statement.known_columns) and known is not columns:
+                check_columns(known, columns)
             portal.encoders = shape(columns, portal.formats)[1]
             return
         portal.tells_columns = False
@@ -381,21 +374,11 @@ def _counted(words: str, count: int) -> tuple[Completion, bytes]:
     return Completion(tag := f"{words} {count}", count), replies.command_complete(tag)
 
 
-def is_suspended(completion: Completion, sent: int, max_rows: int) -> bool:
-    """Whether a query has reached its row limit. PostgreSQL does not look whether more rows follow."""
-    return 0 < max_rows == sent and completion.tag.startswith("SELECT")
-
-
-def _is_query(portal: Portal, reply: StatementReply) -> bool:
-    """Whether the statement has a result, even if it has neither columns nor rows, like `SELECT FROM t`."""
-    return (
-        reply.completion is not None
-        and reply.completion.tag == "SELECT 0"
-        and first_word(portal.statement.sql) == "SELECT"
-    )
+def _has_no_columns(portal: Portal, completion: Completion) -> bool:
+    """Whether the statement has a result, although with neither columns nor rows, like `SELECT FROM t`."""
+    return completion.tag == "SELECT 0" and portal.statement.kind is Kind.QUERY
 
 
 def _without_portal(completion: Completion) -> Completion:
     """The completion after the last portion, as PostgreSQL reports it: `SELECT 5`."""
-    word, _, count = completion.tag.partition(" ")
-    return Completion(f"SELECT {count}", completion.rows_affected) if word == "PORTAL" else completion
+    return Completion(f"SELECT {completion.tag.partition(' ')[2]}", completion.rows_affected)

@@ -18,12 +18,21 @@ from mynode.base.sql_errors import (
     InvalidCatalogNameError,
     ObjectInUseError,
 )
+from mynode.loop.driver import in_task
 from mynode.mvcc.keyspace import DatabaseId
 from mynode.mvcc.slots import check_valid, current_position
 from mynode.postgres import replies
 from mynode.postgres.change_stream import ChangeStream
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.replication_commands import AlterSlot, CreateSlot, DropSlot, IdentifySystem, Start, parse_command
+from mynode.postgres.replication_commands import (
+    AlterSlot,
+    Command,
+    CreateSlot,
+    DropSlot,
+    IdentifySystem,
+    Start,
+    parse_command,
+)
 from mynode.postgres.rows import data_rows
 from mynode.postgres.session import PostgresSession, StatementFailed
 from mynode.relation.database_names import id_of_database
@@ -58,6 +67,10 @@ class Replication:
         """Run a simple query if it is such a command. Raises `MyNodeError` and `StatementFailed`."""
         if (command := parse_command(text)) is None:
             return False
+        await in_task(partial(self._run, command))
+        return True
+
+    async def _run(self, command: Command) -> None:
         if self._session.status is TransactionStatus.FAILED:
             await self._session.refuse()
         await check_login(self._sessions, self._user)
@@ -73,7 +86,6 @@ class Replication:
             case Start():
                 await self._start(command)
         self._exchange.replies += replies.command_complete(command.tag)
-        return True
 
     async def _show(self, name: str) -> str:
         return str((await self._session.run(f"SHOW {name}")).rows[0][0])

@@ -125,9 +125,8 @@ def lower_version(unknown_options: Sequence[str]) -> bytes:
     return message(b"v", _INT32.pack(PROTOCOL_3_0) + _INT32.pack(len(unknown_options)) + options)
 
 
-def ready(status: TransactionStatus) -> bytes:
-    """`Z`: the client can send the next query."""
-    return message(b"Z", _STATUS[status])
+READY: Final = {status: message(b"Z", letter) for status, letter in _STATUS.items()}
+"""`Z`: the client can send the next query."""
 
 
 # --- results ---------------------------------------------------------------------------------------------------------

@@ -18,11 +18,14 @@ For example, `Q`, 00 00 00 0D, `SELECT 1`, 00 is `Query("SELECT 1")`.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
+from itertools import product
 from struct import Struct, unpack_from
 from struct import error as struct_error
+from sys import maxsize
 from typing import Final, TypeAlias
 
+from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
@@ -41,6 +44,10 @@ _INT16: Final = Struct("!h")
 _INT32: Final = Struct("!i")
 _TWO_INT32: Final = Struct("!ii")
 _UINT16: Final = Struct("!H")
+_HEADER: Final = Struct("!Bi").unpack_from
+_LENGTH: Final = _INT32.unpack_from
+_BIND: Final = ord("B")
+_USUAL_BYTES: Final = 29
 
 
 # --- what opens a connection -----------------------------------------------------------------------------------------
@@ -215,14 +222,17 @@ class RequestReader:
 
     Call `opening` until it returns a `StartUp` that the server accepts, and then `requests`.
 
+    Attributes:
+        buffer: the bytes that are no request yet. Do not change it.
+
     Invariant: it contains at most one incomplete request, whose length is within the limit. The body of a longer one
     is never collected: it is dropped as it arrives, or passed on in pieces if it is the data of a COPY.
     """
 
-    __slots__ = ("_buffer", "_is_copy_data", "_max_bytes", "_missing_bytes")
+    __slots__ = ("_is_copy_data", "_max_bytes", "_missing_bytes", "buffer")
 
     def __init__(self, max_bytes: int = MAX_MESSAGE_BYTES) -> None:
-        self._buffer = bytearray()
+        self.buffer = bytearray()
         self._max_bytes = max_bytes
         self._missing_bytes = 0
         """How much of a request that is too long has not been read yet."""
@@ -231,12 +241,12 @@ class RequestReader:
     @property
     def waiting_bytes(self) -> int:
         """How much of the next request has arrived."""
-        return len(self._buffer)
+        return len(self.buffer)
 
     @property
     def is_at_bind(self) -> bool:
         """Whether the next request is a `Bind`, of which only a part may have arrived."""
-        return not self._missing_bytes and self._buffer.startswith(b"B")
+        return not self._missing_bytes and self.buffer.startswith(b"B")
 
     @property
     def is_empty(self) -> bool:
@@ -244,20 +254,20 @@ class RequestReader:
 
         This must be true before TLS begins: other bytes could come from an attacker (CVE-2021-23214).
         """
-        return not self._buffer
+        return not self.buffer
 
     @property
     def is_between_requests(self) -> bool:
         """Whether the next byte begins a request."""
-        return not (self._buffer or self._missing_bytes)
+        return not (self.buffer or self._missing_bytes)
 
     def feed(self, data: bytes | bytearray) -> None:
         """Add bytes that have arrived."""
-        self._buffer += data
+        self.buffer += data
 
     def opening(self) -> Opening | None:
         """The next request before the session begins, if it is complete. Raises `ProtocolViolationError`."""
-        buffer = self._buffer
+        buffer = self.buffer
         if len(buffer) < _TWO_INT32.size:
             return None
         length, code = _TWO_INT32.unpack_from(buffer)
@@ -269,48 +279,60 @@ class RequestReader:
         del buffer[:length]
         return _parse_opening(code, body)
 
-    def requests(self) -> Iterator[Request]:
-        """All complete requests.
+    def requests(self, arrived: bytes = b"", most: int = maxsize) -> list[Request]:
+        """The complete requests in the buffer and in the bytes that have `arrived` since, up to about `most`.
 
+        A long or invalid request comes alone, so call this again while the `buffer` has more.
         Raises `SynchronizationLostError` if the buffered bytes cannot be the start of a request.
         """
-        buffer = self._buffer
+        data: bytes | bytearray = arrived
+        found: list[Request] = []
         start = 0
-        try:
-            while len(buffer) - start >= (1 if self._missing_bytes else 5):
-                if self._missing_bytes:
-                    piece = bytes(buffer[start : start + self._missing_bytes])
-                    start += len(piece)
-                    self._missing_bytes -= len(piece)
-                    if self._is_copy_data:
-                        yield CopyData(piece)
-                    continue
-                length = _INT32.unpack_from(buffer, start + 1)[0]
-                if buffer[start] not in _PARSERS or not 4 <= length <= self._max_bytes:
-                    if start and not self._can_skip(buffer[start], length):
-                        break  # The requests before it must be answered first.
-                    request = self._too_long(buffer[start], length)
-                    start += 5
-                    yield request
-                    continue
-                end = start + 1 + length
-                if len(buffer) < end:
-                    break
-                if length > LONG_BYTES:
-                    if not start:  # Otherwise the next call finds it at the start.
-                        yield self._take_long(end)
-                    break
-                # A memoryview avoids copying a large body, but is slower for a small one.
-                body = bytes((buffer if length <= PORTION else memoryview(buffer))[start + 5 : end])
-                kind = buffer[start]
-                start = end
-                yield (length < 10 and _USUAL.get((kind, body))) or _parse(kind, body)
-        finally:
-            del buffer[:start]
+        if self.buffer or self._missing_bytes:
+            self.buffer += arrived
+            data, start = self.buffer, self._take_missing(found)
+        while (left := len(data) - start) >= 5 and len(found) < most:
+            if left <= _USUAL_BYTES and (usual := _USUAL.get(bytes(data[start:]))) is not None:
+                found += usual
+                start += left
+                break
+            kind, length = _HEADER(data, start)
+            if not (4 <= length < left and length <= LONG_BYTES and length <= self._max_bytes and kind in _PARSERS):
+                self._keep_rest(data, start)
+                return found or self._read_unusual(kind, length)
+            # A memoryview avoids copying a large body, but is slower for a small one.
+            body = bytes((data if length <= PORTION else memoryview(data))[start + 5 : start + 1 + length])
+            found.append(_parse(kind, body))
+            start += 1 + length
+        if start < len(data) or data is self.buffer:
+            self._keep_rest(data, start)
+        return found
+
+    def _keep_rest(self, data: bytes | bytearray, start: int) -> None:
+        if data is self.buffer:
+            del self.buffer[:start]
+        else:
+            self.buffer += memoryview(data)[start:]
+
+    def _take_missing(self, found: list[Request]) -> int:
+        """Pass over the part of a request that is too long at the start of the buffer. Returns its length."""
+        size = min(self._missing_bytes, len(self.buffer))
+        self._missing_bytes -= size
+        if size and self._is_copy_data:
+            found.append(CopyData(bytes(memoryview(self.buffer)[:size])))
+        return size
+
+    def _read_unusual(self, kind: int, length: int) -> list[Request]:
+        """The request at the start of the buffer is incomplete, long or invalid. All before it have been taken."""
+        if kind not in _PARSERS or not 4 <= length <= self._max_bytes:
+            request = self._too_long(kind, length)
+            del self.buffer[:5]
+            return [request]
+        return [self._take_long(1 + length)] if length < len(self.buffer) else []
 
     def _take_long(self, end: int) -> Request:
         """Parse the request at the start of the buffer. Its texts and values are copied only once."""
-        buffer, self._buffer = self._buffer, self._buffer[end:]
+        buffer, self.buffer = self.buffer, self.buffer[end:]
         kind = buffer[0]
         del buffer[end:], buffer[:5]
         return _parse(kind, buffer)
@@ -356,27 +378,17 @@ def _parse_opening(code: int, body: bytes) -> Opening:
     return StartUp(dict(zip(words[::2], words[1::2], strict=True)), code & 0xFFFF)
 
 
-def whole_requests(data: bytes) -> list[Request]:
-    """The requests in these bytes, unless the last is incomplete."""
-    reader = RequestReader()
-    reader.feed(data)
-    found = list(reader.requests())
-    return found if reader.is_between_requests else []
-
-
 def _parse(kind: int, body: bytes | bytearray) -> Request:
-    fields = _Fields(body)
     try:
-        request = _PARSERS[kind](fields)
+        if kind == _BIND:
+            return _parse_bind(body)
+        request = _PARSERS[kind](fields := _Fields(body))
         fields.end()
-    except struct_error, ValueError:
+    except struct_error, ValueError, IndexError:
         return Malformed(ProtocolViolationError("insufficient data left in message"), kind in b"QF")
     except MyNodeError as error:
         return Malformed(error.with_traceback(None), kind in b"QF")
     return request
-
-
-_SINGLE_FORMATS: Final = {b"\0\1\0\0": (0,), b"\0\1\0\1": (1,)}
 
 
 class _Fields:
@@ -413,29 +425,14 @@ class _Fields:
         return found
 
     def formats(self) -> tuple[int, ...]:
-        """Reads a count, and this many format codes. Most clients send one code for all values."""
-        single = _SINGLE_FORMATS.get(bytes(self._parts[self._at : self._at + 4]))
-        if single is None:
-            return _formats(self.numbers(_INT16))
-        self._at += 4
-        return single
+        """Reads a count, and this many format codes."""
+        return _formats(self.numbers(_INT16))
 
     def values(self) -> tuple[bytes | None, ...]:
-        """Reads a count, and this many values. Each has a length and its bytes. The length -1 is NULL."""
-        body, at = self._parts, self._at + 2
-        found: list[bytes | None] = []
-        for _ in range(self.count()):
-            (length,) = _INT32.unpack_from(body, at)
-            at += 4
-            if length == -1:
-                found.append(None)
-                continue
-            if length < 0 or at + length > len(body):
-                raise ValueError("a value longer than its message")
-            found.append(bytes(body[at : at + length]))
-            at += length
-        self._at = at
-        return tuple(found)
+        """Reads a count, and this many values."""
+        count = self.count()
+        found, self._at = _values(self._body, self._at, count)
+        return found
 
     def rest(self) -> bytes:
         found = bytes(self._parts[self._at :])
@@ -469,8 +466,40 @@ def _formats(formats: Sequence[int]) -> tuple[int, ...]:
     return tuple(formats)
 
 
-def _parse_bind(fields: _Fields) -> Bind:
-    return Bind(fields.text(), fields.text(), fields.formats(), fields.values(), fields.formats())
+def _values(body: bytes | bytearray, at: int, count: int) -> tuple[tuple[bytes | None, ...], int]:
+    """So many values, and where they end. Each has a length and its bytes. The length -1 is NULL."""
+    parts = body if type(body) is bytes else memoryview(body)
+    found: list[bytes | None] = []
+    for _ in range(count):
+        if (length := _LENGTH(body, at)[0]) < -1:
+            raise ValueError("a value with a negative length")
+        found.append(None if length < 0 else bytes(parts[at + 4 : at + 4 + length]))
+        at += 4 + max(length, 0)
+    if at > len(body):
+        raise ValueError("a value longer than its message")
+    return tuple(found), at
+
+
+def _parse_bind(body: bytes | bytearray) -> Bind:
+    """From one run of a statement to the next, only its values differ. So the bytes around them are read once."""
+    at = body.index(0, body.index(0) + 1) + 1
+    at += 4 + 2 * (body[at] << 8 | body[at + 1])
+    portal, statement, formats, count = _before_values(bytes(body[:at]))
+    values, at = _values(body, at, count)
+    return Bind(portal, statement, formats, values, _after_values(bytes(body[at:])))
+
+
+@cached(3, len)
+def _before_values(data: bytes) -> tuple[str, str, tuple[int, ...], int]:
+    fields = _Fields(data)
+    return fields.text(), fields.text(), fields.formats(), fields.count()
+
+
+@cached(5, len)
+def _after_values(data: bytes) -> tuple[int, ...]:
+    formats = (fields := _Fields(data)).formats()
+    fields.end()
+    return formats
 
 
 def _parse_parse(fields: _Fields) -> Parse:
@@ -490,7 +519,7 @@ _OID: Final = Struct("!I")
 _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("Q"): lambda fields: Query(fields.text()),
     ord("P"): _parse_parse,
-    ord("B"): _parse_bind,
+    ord("B"): lambda fields: _parse_bind(fields.rest()),
     ord("D"): lambda fields: Describe(fields.is_portal(), fields.text()),
     ord("E"): lambda fields: Execute(fields.text(), max(0, fields.int32())),
     ord("C"): lambda fields: Close(fields.is_portal(), fields.text()),
@@ -503,7 +532,12 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("p"): lambda fields: Password(fields.rest()),
     ord("X"): lambda _: Terminate(),
 }
-_USUAL: Final = {
-    (data[0], data[1:]): _parse(data[0], data[1:]) for data in (b"S", b"DP\0", b"E" + bytes(5), b"E\0\0\0\0\1")
-}
-"""The requests that come with most statements: `Sync`, and `Describe` and `Execute` of the unnamed portal."""
+_USUAL: Final[dict[bytes, list[Request]]] = {}
+"""What follows the `Bind` of most statements: perhaps `Describe`, `Execute`, perhaps `Close`, and `Sync`."""
+for _ending in product(
+    (b"", b"D\0\0\0\6P\0"),
+    (b"", b"E\0\0\0\11\0\0\0\0\0", b"E\0\0\0\11\0\0\0\0\1"),
+    (b"", b"C\0\0\0\6P\0"),
+    (b"S\0\0\0\4",),
+):
+    _USUAL[b"".join(_ending)] = RequestReader().requests(b"".join(_ending))

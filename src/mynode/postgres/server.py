@@ -36,13 +36,12 @@ from mynode.base.versions import SERVER_VERSION
 from mynode.postgres import replies
 from mynode.postgres.client_stream import ClientStream
 from mynode.postgres.connection import PostgresConnection
-from mynode.postgres.exchange import ByteStream, Exchange
+from mynode.postgres.exchange import Exchange, Line
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.login import log_in
 from mynode.postgres.requests import CancelKey, EncryptionRequest, RequestReader, StartUp
-from mynode.postgres.series import Scripts
+from mynode.postgres.scripts import Scripts
 from mynode.postgres.session import PostgresSession, StatementFailed
-from mynode.postgres.switchboard import Switchboard
 from mynode.relation.database_names import FIRST_NAME
 from mynode.session.api import ErrorInfo
 from mynode.session.settings import IN_HOT_STANDBY
@@ -88,7 +87,6 @@ class ProtocolServer(ABC):
         kept: bounds the memory that its clients keep.
         certificates: for TLS; None declines it.
         allows_plain: whether connections may stay unencrypted.
-        switchboard: without one, each connection's task serves all its requests.
 
     Attributes:
         free_places: how many more clients it can serve.
@@ -106,9 +104,7 @@ class ProtocolServer(ABC):
         max_clients: int = MAX_CONNECTIONS,
         certificates: Certificates | None = None,
         allows_plain: bool = True,
-        switchboard: Switchboard | None = None,
     ) -> None:
-        self._switchboard = switchboard
         self._opening_timeout_s: float = LOGIN_TIMEOUT_S
         self._certificates = certificates
         self._allows_plain = allows_plain
@@ -196,7 +192,7 @@ class ProtocolServer(ABC):
         sessions: SessionSource,
         user: str,
         consumer: Consumer | None = None,
-        transit_bytes: Callable[[], int] = int,
+        transit_bytes: Callable[[int], int] | None = None,
     ) -> None:
         session = PostgresSession(sessions, user, self._random, stream.caller.host)
         self._running[session] = session.client.secret = secrets.randbits(31)
@@ -214,30 +210,30 @@ class ProtocolServer(ABC):
         reader: RequestReader,
         session: PostgresSession,
         consumer: Consumer | None,
-        transit_bytes: Callable[[], int],
+        transit_bytes: Callable[[int], int] | None,
     ) -> None:
         """Answer a client's requests. If the node ends the connection, the last message says why.
 
         Args:
             consumer: given if this is a replication connection.
-            transit_bytes: see `Share`.
+            transit_bytes: see `Share`. It gets the number of bytes that wait for the socket.
         """
         why = exchange = None
         try:
-            with self.kept.share(transit_bytes) as share:
-                exchange = Exchange(stream, reader, share)
+            with self.kept.share() as share:
+                exchange = Exchange(session.driver, reader, share)
                 self._exchanges.add(exchange)
                 replication = None if consumer is None else Replication(exchange, session, *consumer)
-                with exchange.scope:
-                    await PostgresConnection(exchange, session, self._scripts, self._switchboard, replication).serve()
-                if exchange.scope.cancelled_caught:
-                    why = _TERMINATED
+                async with stream.line(exchange, session.dispatcher) as exchange.line:
+                    if transit_bytes is not None:
+                        share.transit_bytes = partial(_in_transit, transit_bytes, exchange.line)
+                    await session.driver.run(PostgresConnection(exchange, session, self._scripts, replication).serve())
         except trio.Cancelled:
-            why = _UNCONFIRMED if session.is_running else _TERMINATED
+            why = _UNCONFIRMED if session.may_be_writing else _TERMINATED
             raise
         except (MyNodeError, StatementFailed) as error:
             why = _TERMINATED if isinstance(error, ShuttingDownError) else _logged(error)
-            if isinstance(error, QueryMemoryError) and session.is_running:
+            if isinstance(error, QueryMemoryError) and session.may_be_writing:
                 why = ErrorInfo.of(OutcomeUnknownError(f"the statement may have been applied: {error.message}"))
         finally:
             session.close()
@@ -280,7 +276,7 @@ class ProtocolServer(ABC):
                         )
                     return opening
 
-    async def _begin(self, stream: ByteStream, session: PostgresSession, start: StartUp) -> None:
+    async def _begin(self, stream: ClientStream, session: PostgresSession, start: StartUp) -> None:
         parameters = start.parameters
         await _enter(session, _database(parameters), user_of(start))
         for name, value in start_settings(parameters):
@@ -307,7 +303,6 @@ class PostgresServer(ProtocolServer):
         certificates: Certificates | None = None,
         allows_plain: bool = True,
         logins: Logins | None = None,
-        switchboard: Switchboard | None = None,
     ) -> None:
         super().__init__(
             random,
@@ -315,7 +310,6 @@ class PostgresServer(ProtocolServer):
             max_clients=max_clients,
             certificates=certificates,
             allows_plain=allows_plain,
-            switchboard=switchboard,
         )
         self._sessions = sessions
         self._logins = logins or Logins(sessions)
@@ -333,6 +327,10 @@ class PostgresServer(ProtocolServer):
     @override
     async def _cancel_elsewhere(self, pid: int, secret: int) -> None:
         await self._sessions.cancel_elsewhere(pid, secret)
+
+
+def _in_transit(transit_bytes: Callable[[int], int], line: Line) -> int:
+    return transit_bytes(line.unsent_bytes)
 
 
 async def _enter(session: PostgresSession, database: str, user: str) -> None:

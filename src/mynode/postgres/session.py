@@ -14,13 +14,10 @@ begins an implicit transaction, which the client does not see:
 
 from __future__ import annotations
 
-import re
-from collections import deque
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Mapping
 from contextlib import suppress
 from dataclasses import replace
 from functools import partial
-from itertools import islice
 from random import Random
 from typing import Final, NoReturn
 
@@ -34,7 +31,8 @@ from mynode.base.errors import (
 )
 from mynode.base.invariant import unreachable
 from mynode.base.log import Log
-from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, SqlError, UndefinedParameterError
+from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError, UndefinedParameterError
+from mynode.loop.driver import Driver
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
     CancelRequest,
@@ -51,8 +49,8 @@ from mynode.session.api import (
 from mynode.session.settings import AUTHORIZATION, FOR_FORMATTING, NO_ROLE, REPORTED, ROLE, SETTINGS
 from mynode.session.signals import Notification, Signal
 from mynode.sql.syntax import ast
+from mynode.sql.syntax.outline import Kind, runs_alone
 from mynode.sql.syntax.parser import parse
-from mynode.sql.syntax.tokens import tokenize
 from mynode.values.interval_texts import USUAL_STYLE, use_interval_style
 from mynode.values.styles import Styles, use_styles
 from mynode.values.time_zones import setting_zone, use_session_zone
@@ -99,33 +97,28 @@ class PostgresSession:
     Other statements can be started before that. Each of them runs only if the one before it succeeds, and their replies
     come in the same order.
 
-    Invariants: statements after number `_answered`, up to `_sequence`, have no final reply yet. `_is_implicit` is true
-    only in an open transaction that the client has not begun, and while its BEGIN runs.
+    Invariants: statements after number `_answered`, up to `_sequence`, have no final reply yet. `is_implicit` is true
+    only in an open transaction that the client has not begun.
     """
 
     def __init__(self, sessions: SessionSource, user: str, random: Random, client_host: str = "") -> None:
-        self._sessions = sessions
+        self._sessions, self.dispatcher, self.driver = sessions, sessions.dispatcher, Driver(sessions.dispatcher)
         self._user = user
         self.connection = sessions.connect(user)
         self._id = random.randbytes(16)
         self._sequence = 0
-        self._replies: deque[StatementReply] = deque()
+        self._replies, self.connection.on_news = self.connection.waiting, self.driver.wake
         self._status = TransactionStatus.IDLE
-        self._ending = 0
+        self._ending = self._described = 0
         """The last statement of our own that ends or fails a transaction. If the node refuses it, the connection ends,
         or the client's next writes would be acknowledged in a transaction that nobody commits."""
-        self._is_implicit = False
+        self.is_implicit = False
         self._answered = 0
-        self._describing = 0
-        """The number of the last `description_request`."""
         self._settings: Mapping[str, str] = {}
         """What the session has last said about its settings."""
-        self._alike: list[Mapping[str, str]] = []
-        """Earlier such settings that differ only in a role, and in nothing that the client is told."""
         self._reported: Mapping[str, str] = {}
         self._told: Mapping[str, str] = {}
-        self._wake: Callable[[], None] = lambda: None
-        self._stop = self._wake
+        self._stop: Callable[[], None] | None = None
         self.client = self.connection.client
         self.connection.on_signal, self.client.host, self.client.is_postgres = self._on_signal, client_host, True
         self.is_listening = False
@@ -137,12 +130,7 @@ class PostgresSession:
     @property
     def is_in_transaction(self) -> bool:
         """Whether a transaction is open, implicit or not."""
-        return self._is_implicit or self._status is not TransactionStatus.IDLE
-
-    @property
-    def is_implicit(self) -> bool:
-        """Whether an implicit transaction is open."""
-        return self._is_implicit
+        return self.is_implicit or self._status is not TransactionStatus.IDLE
 
     @property
     def is_running(self) -> bool:
@@ -150,19 +138,22 @@ class PostgresSession:
         return self._answered < self._sequence
 
     @property
-    def is_describing(self) -> bool:
-        """Whether the reply to a `description_request` has not been taken."""
-        return self._answered < self._describing
+    def may_be_writing(self) -> bool:
+        """Whether a statement runs that is not only described."""
+        return self.is_running and self._sequence != self._described
 
     @property
     def status(self) -> TransactionStatus:
         """The status of the client's transaction. An implicit one does not count."""
-        return TransactionStatus.IDLE if self._is_implicit else self._status
+        return TransactionStatus.IDLE if self.is_implicit else self._status
+
+    @property
+    def has_news(self) -> bool:
+        """Whether `news` or `take_notifications` may have any."""
+        return self._told is not self._reported or self.has_signals
 
     def news(self) -> Mapping[str, str]:
         """The settings that have changed since they were last reported to the client."""
-        if self._told is self._reported:
-            return {}
         news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
         self._told = self._reported
         return news
@@ -172,15 +163,17 @@ class PostgresSession:
         """The session's process id, once it has run a statement."""
         return self.connection.pid
 
-    def follow_signals(self, *, wake: Callable[[], None], stop: Callable[[], None]) -> None:
-        """From now on, call `wake` when notifications have arrived, and `stop` when the connection must end."""
-        self._wake, self._stop = wake, stop
+    def follow_signals(self, stop: Callable[[], None]) -> None:
+        """From now on, call `stop` when the connection must end."""
+        self._stop = stop
         if self.ended is not None:
             stop()
 
     def _on_signal(self, signal: Signal) -> None:
         self.ended, self.has_signals = self.ended or signal.ended, True
-        (self._wake if self.ended is None else self._stop)()
+        if self.ended is not None and self._stop is not None:
+            self._stop()
+        self.driver.wake()
 
     def take_notifications(self) -> list[Notification]:
         """The notifications that have arrived. None are taken while a statement runs or a transaction is open."""
@@ -224,7 +217,7 @@ class PostgresSession:
         parameters: Row = (),
         *,
         more: tuple[Row, ...] = (),
-        declared: Sequence[str | None] | None = None,
+        declared: TypeNames | None = None,
         portal: Portal | None = None,
         types: TypeNames = (),
         known_columns: tuple[ColumnInfo, ...] = (),
@@ -238,78 +231,12 @@ class PostgresSession:
             more: more rows of parameters, for which the statement runs, too.
             declared: if given, the statement is only described. `StatementRequest` explains the others.
         """
-        runs_ahead = self._answered < self._sequence
-        self._sequence += 1
-        request = StatementRequest(
-            self._id,
-            self._sequence,
-            sql,
-            parameters,
-            NO_TIMEOUT_MS,
-            is_retry=False,
-            floor=0,
-            more=more,
-            declared=None if declared is None else tuple(declared),
-            portal=portal,
-            parameter_types=types,
-            runs_ahead=runs_ahead,
-            known_columns=known_columns,
-            at_start=at_start,
-            takes_records=takes_records,
-            is_bulk=is_bulk,
-        )
-        self.connection.submit([request])
-
-    def request(
-        self,
-        sql: str,
-        parameters: Row,
-        types: TypeNames,
-        known: tuple[ColumnInfo, ...],
-        max_rows: int,
-    ) -> StatementRequest:
-        """Like `start` for the unnamed portal while no statement runs, but the caller submits the request."""
         self._sequence = sequence = self._sequence + 1
-        return StatementRequest(
-            self._id,
-            sequence,
-            sql,
-            parameters,
-            NO_TIMEOUT_MS,
-            False,
-            0,
-            portal=Portal("", max_rows, False) if max_rows and self.is_in_transaction else None,
-            parameter_types=types,
-            known_columns=known,
-            takes_records=True,
-        )
-
-    def description_request(self, sql: str, declared: TypeNames) -> StatementRequest:
-        """Like `request`, for a statement that is only described."""
-        self._sequence = self._describing = sequence = self._sequence + 1
-        return StatementRequest(self._id, sequence, sql, (), NO_TIMEOUT_MS, False, 0, declared=declared)
-
-    def accept(self, reply: StatementReply, status: TransactionStatus) -> bool:
-        """Take a final reply that has not come from `next_reply`, unless there is more to tell than its result."""
-        settings = reply.reported or _AT_FIRST
-        is_known = settings is self._settings or settings == self._settings or settings in self._alike
-        if self.has_signals or not is_known:
-            return False
-        self._answered, self._status, self._settings = reply.sequence, status, settings
-        return True
-
-    def put_back(self, reply: StatementReply) -> None:
-        """Let `next_reply` return this reply next."""
-        self._replies.appendleft(reply)
-
-    async def unchecked_reply(self) -> StatementReply:
-        """The next reply, for `accept` or `put_back`. Raises `ShuttingDownError`."""
-        while not self._replies:
-            replies = await self.connection.replies()
-            if not replies:
-                raise ShuttingDownError.of_node()
-            self._replies.extend(replies)
-        return self._replies.popleft()
+        runs_ahead = self._answered < sequence - 1
+        self.connection.run(StatementRequest(
+            self._id, sequence, sql, parameters, NO_TIMEOUT_MS, False, 0, None, None, more, declared, portal, types,
+            runs_ahead, known_columns, at_start, takes_records, is_bulk,
+        ))  # fmt: skip
 
     async def next_reply(self) -> StatementReply:
         """The next reply to the statement.
@@ -318,21 +245,28 @@ class PostgresSession:
             StatementFailed: the final reply is an error.
             ShuttingDownError: the node is stopping. No more replies follow.
         """
-        reply = await self.unchecked_reply()
-        if reply.is_final:
+        while not self._replies:
+            if self.connection.is_closed:
+                raise ShuttingDownError.of_node()
+            await self.driver.wait()
+        reply = self.connection.take()
+        if reply.transaction is not None:
+            self._answered, self._status = reply.sequence, reply.transaction
+        elif reply.is_final:  # It has not reached the session.
             self._answered = reply.sequence
-            if reply.transaction is not None:
-                self._status = reply.transaction
-        has_settings = reply.transaction is not None or not reply.is_final
-        if has_settings and (settings := reply.reported or _AT_FIRST) != self._settings:
-            await self._follow(settings)
-        if reply.error is not None:
-            is_terminated = self.ended is not None and reply.error.sqlstate == QueryCanceledError.sqlstate
-            is_left_open = reply.sequence == self._ending and reply.transaction is None
-            if is_terminated or is_left_open or reply.error.sqlstate == ShuttingDownError.sqlstate:
-                raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
-            raise StatementFailed(reply.error)
-        return reply
+            return self._checked(reply)
+        if (settings := reply.reported or _AT_FIRST) is not self._settings:
+            self._follow(settings)
+        return reply if reply.error is None else self._checked(reply)
+
+    def _checked(self, reply: StatementReply) -> StatementReply:
+        if reply.error is None:
+            return reply
+        is_terminated = self.ended is not None and reply.error.sqlstate == QueryCanceledError.sqlstate
+        is_left_open = reply.sequence == self._ending and reply.transaction is None
+        if is_terminated or is_left_open or reply.error.sqlstate == ShuttingDownError.sqlstate:
+            raise ShuttingDownError.of_node()  # The connection must end, or a pool would keep using it.
+        raise StatementFailed(reply.error)
 
     def check_unsent(self, reply: StatementReply, error: MyNodeError) -> None:
         """Call this if a reply cannot be sent. Raises `OutcomeUnknownError` if its statement has committed a write,
@@ -341,19 +275,19 @@ class PostgresSession:
             message = f"the statement has run, but its result cannot be sent: {error.message}"
             raise OutcomeUnknownError(message) from error
 
-    async def _follow(self, settings: Mapping[str, str]) -> None:
-        """This task also parses and formats values, so it must follow the session's settings, such as the time zone."""
+    def _follow(self, settings: Mapping[str, str]) -> None:
+        """The connection also parses and formats values, so it follows settings such as the time zone."""
         before, self._settings = self._settings, settings
+        if settings == before:
+            return
         use_session_zone(setting_zone(settings["timezone"]).zone)
         use_styles(Styles.of(settings))
         use_interval_style(settings.get("intervalstyle", USUAL_STYLE))
         reported = {**self._reported, **{name: settings[name] for name in REPORTED}}
         if not before or any(before.get(name) != settings.get(name) for name in (AUTHORIZATION, ROLE)):
             user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
-            is_superuser = await self._sessions.is_superuser(user if role == NO_ROLE else role)
+            is_superuser = self._sessions.is_superuser(user if role == NO_ROLE else role)
             reported |= {AUTHORIZATION: user, "is_superuser": "on" if is_superuser else "off"}
-        is_alike = reported == self._reported and all(before.get(name) == settings.get(name) for name in FOR_FORMATTING)
-        self._alike = [settings, before, *self._alike[:_ROLES_KEPT]] if is_alike else []
         self._reported = reported
 
     async def run(self, sql: str) -> StatementReply:
@@ -367,13 +301,10 @@ class PostgresSession:
             pass
         return reply
 
-    async def describe(self, sql: str, declared: Sequence[str | None] = ()) -> StatementReply:
-        """The statement's columns and the types of its parameters. Raises the errors of `next_reply`.
-
-        If the session `is_describing`, that must be this statement.
-        """
-        if not self.is_describing:
-            self.start(sql, declared=declared)
+    async def describe(self, sql: str, declared: TypeNames = ()) -> StatementReply:
+        """The statement's columns and the types of its parameters. Raises the errors of `next_reply`."""
+        self.start(sql, declared=declared)
+        self._described = self._sequence
         return await self.next_reply()
 
     async def refuse(self) -> NoReturn:
@@ -394,7 +325,7 @@ class PostgresSession:
 
     # --- implicit transactions ---------------------------------------------------------------------------------------
 
-    async def enter(self, sql: str, *, is_last: bool, is_simple: bool = False) -> bool:
+    async def enter(self, sql: str, kind: Kind, *, is_last: bool, is_simple: bool = False) -> bool:
         """Begin or leave an implicit transaction, as this statement requires. Call this before each statement.
 
         Returns whether the statement itself is done: it is a BEGIN, and the implicit transaction becomes the client's.
@@ -403,31 +334,13 @@ class PostgresSession:
             is_last: whether the client waits after this statement.
             is_simple: whether it is a part of a `Query`.
         """
-        if self.leaves_implicit(sql):
-            return await self._leave_implicit(sql)
-        if self.begins_implicit(sql, is_last=is_last, is_simple=is_simple):
+        if kind in _CONTROL:
+            return self.is_implicit and await self._leave_implicit(sql)
+        # A statement that cannot run in a transaction block may begin a pipeline. It is then committed at once.
+        if not (is_last or self.is_in_transaction or (kind is Kind.MAINTENANCE and not is_simple and runs_alone(sql))):
             await self.run("BEGIN")
-            self._is_implicit = True
+            self.is_implicit = True
         return False
-
-    def begins_implicit(self, sql: str, *, is_last: bool, is_simple: bool) -> bool:
-        """Whether an implicit transaction must begin before this statement.
-
-        One that cannot run in a transaction block may begin a pipeline. It is then committed at once.
-        """
-        if is_last or self.is_in_transaction or (word := first_word(sql)) in _CONTROL:
-            return False
-        return is_simple or word not in _MAY_RUN_ALONE or not _runs_alone(sql)
-
-    def leaves_implicit(self, sql: str) -> bool:
-        """Whether an implicit transaction is open, and this statement ends it or makes it the client's."""
-        return self._is_implicit and first_word(sql) in _CONTROL
-
-    def implicit_request(self) -> StatementRequest:
-        """Like `request`, for the COMMIT of the implicit transaction, or for its BEGIN if there is none."""
-        self._is_implicit = not self._is_implicit
-        self._ending = 0 if self._is_implicit else self._sequence + 1
-        return self.request("BEGIN" if self._is_implicit else "COMMIT", (), (), (), 0)
 
     async def _leave_implicit(self, sql: str) -> bool:
         control = await in_turns(len(sql), partial(parse, sql))
@@ -441,7 +354,7 @@ class PostgresSession:
                 ast.Savepoint() | ast.RollbackTo() | ast.Release() | ast.Commit(chains=True) | ast.Rollback(chains=True)
             ):
                 raise NoActiveTransactionError("savepoints and AND CHAIN can only be used in transaction blocks")
-        self._is_implicit = False
+        self.is_implicit = False
         return isinstance(control, ast.Begin)
 
     async def end_implicit(self, *, commits: bool) -> tuple[Notice, ...]:
@@ -449,41 +362,18 @@ class PostgresSession:
 
         Raises `StatementFailed` if it cannot be committed.
         """
-        if not self._is_implicit:
+        if not self.is_implicit:
             return ()
-        self._is_implicit, self._ending = False, self._sequence + 1
+        self.is_implicit, self._ending = False, self._sequence + 1
         completion = (await self.run("COMMIT" if commits else "ROLLBACK")).completion
         return () if completion is None else completion.notices
 
     def close(self) -> None:
         """End the session, and drop the callback that would form a cycle."""
         self.connection.close()
-        self.connection.on_signal = None
+        self.connection.on_signal = self._stop = None
 
 
 _AT_FIRST: Final = {name: SETTINGS[name].default for name in (*REPORTED, *FOR_FORMATTING)}
-_CONTROL: Final = frozenset(("BEGIN", "START", "COMMIT", "END", "ROLLBACK", "ABORT", "SAVEPOINT", "RELEASE"))
-_MAY_RUN_ALONE: Final = frozenset(("ALTER", "CREATE", "DISCARD", "DROP", "REINDEX", "VACUUM"))
+_CONTROL: Final = Kind.TRANSACTION_END, Kind.TRANSACTION_CONTROL
 _NOT_SQL: Final = "!"
-_ROLES_KEPT: Final = 14
-_WORD: Final = re.compile(r"\s*+([A-Za-z]++)(?![\w$])")
-
-
-def _runs_alone(sql: str) -> bool:
-    """Whether PostgreSQL refuses the statement in a transaction block."""
-    try:
-        words = [token.text.upper() for token in islice(tokenize(sql), 4)]
-    except SqlError:
-        return False
-    is_global = words[1:2] in (["ALL"], ["DATABASE"], ["SYSTEM"]) and words[:2] != ["ALTER", "DATABASE"]
-    return is_global or words[0] == "VACUUM" or "CONCURRENTLY" in words
-
-
-def first_word(sql: str) -> str:
-    """The first word of a statement in upper case, without comments; empty if there is none."""
-    if (word := _WORD.match(sql)) is not None:
-        return word[1].upper()
-    try:
-        return next((token.text.upper() for token in tokenize(sql)), "")
-    except SqlError:
-        return ""

@@ -7,10 +7,8 @@ from collections.abc import Callable, Mapping, Sequence
 from random import Random
 from typing import Final
 
-import trio
 from msgspec.structs import replace
 
-from mynode.actors.plumbing.ports import Diversion
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId
@@ -19,6 +17,7 @@ from mynode.base.progress import CopyProgress
 from mynode.client.journal import Journal
 from mynode.client.lasting import LastingSession
 from mynode.client.nodes import Node, NodeSet
+from mynode.loop.dispatcher import Dispatcher
 from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.names import Names
 from mynode.postgres.statements import Statement
@@ -66,7 +65,7 @@ class NamesAtOnce(Frozen, eq=False):
 
 
 class ProxyConnection:
-    """The connection of one client. Implements `ClientConnection`, `SessionSource` and `client.lasting.Owner`.
+    """The connection of one client. Implements `SessionConnection`, `SessionSource` and `client.lasting.Owner`.
 
     Its session begins to look for a node at `connect`.
 
@@ -83,6 +82,7 @@ class ProxyConnection:
         rank: Callable[[Node], float],
         others: dict[ProxyConnection, None],
         kept: KeptMemory,
+        dispatcher: Dispatcher,
     ) -> None:
         journal = Journal(login.ticket, nodes.budget)
         self.session = LastingSession(
@@ -91,15 +91,15 @@ class ProxyConnection:
         self.rank = rank
         self.client, self.pid = ClientState(), login.pid
         self.on_signal: Callable[[Signal], None] | None = None
-        self.diversion: Diversion | None = None
+        self.dispatcher, self.is_closed = dispatcher, False
+        self.on_news: Callable[[], object] = int
         self._others, self._kept = others, kept
-        self._replies: deque[StatementReply] = deque()
+        self.waiting: deque[StatementReply] = deque()
         self._sizes: deque[int] = deque()
         self._taken_bytes = 0
         self._has_taken_part = False
         self._long_sql: dict[int, int] = {}
         """The lengths of the long statements that have no final reply, by their sequence numbers."""
-        self._reader = trio.lowlevel.ParkingLot()
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0
         self._reported: Mapping[str, str] | None = None
@@ -127,12 +127,12 @@ class ProxyConnection:
         self.session.move()
         return self
 
-    async def is_superuser(self, role: str) -> bool:
+    def is_superuser(self, role: str) -> bool:
         """See `SessionSource`."""
         return self._is_superuser
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
-        """See `ClientConnection`."""
+        """See `SessionConnection`."""
         for request in requests:
             if isinstance(request, StatementRequest):
                 self.run(request)
@@ -140,59 +140,53 @@ class ProxyConnection:
                 self.session.cancel(request.sequence)
 
     def run(self, request: StatementRequest) -> None:
-        """Submit one statement."""
-        if self.session.is_closed:
-            self._end_diversion()
-        else:
+        """See `SessionConnection`."""
+        if not self.is_closed:
             if len(request.sql) > _LONG_SQL:
                 self._long_sql[request.sequence] = len(request.sql)
                 self._kept.note_transit(len(request.sql))
             self.session.submit(request, self._names_now())
 
-    async def replies(self) -> list[StatementReply]:
-        """See `ClientConnection`. It returns one at a time, so that a part counts as taken only when it is needed.
+    def take(self) -> StatementReply:
+        """See `SessionConnection`. A part counts as taken only when it is needed.
 
         Waiting parts with records become one, because few of them take nearly as long to encode as many.
         """
-        while not (self._replies or self.session.is_closed):
-            await self._reader.park()
-        if not self._replies:
-            return []
         self._taken_bytes = 0
         reply = self._next_reply()
-        while self._replies and not reply.is_final and type(rows := reply.rows) is StoredRows:
-            if type(more := self._replies[0].rows) is not StoredRows:
-                break
+        if type(rows := reply.rows) is not StoredRows:
+            return reply
+        while self.waiting and not reply.is_final and type(more := self.waiting[0].rows) is StoredRows:
             rows = StoredRows([*rows.records, *more.records], rows.slots, decode_records)
             reply = replace(self._next_reply(), columns=reply.columns, rows=rows)
-        if (ready := _ready_to_encode(reply)) is not reply:
-            self._taken_bytes = _size_of(ready)
-        self._has_taken_part = not reply.is_final
-        return [ready]
+        if len(rows) < _FEW_RECORDS:
+            self._taken_bytes = _size_of(reply := replace(reply, rows=list(rows)))
+        return reply
 
     def _next_reply(self) -> StatementReply:
-        if not (reply := self._replies.popleft()).is_final:
-            self.session.took_part()
         self._taken_bytes += self._sizes.popleft()
+        self._has_taken_part = not (reply := self.waiting.popleft()).is_final
+        if self._has_taken_part:
+            self.session.took_part()
         return reply
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
-        """See `ClientConnection`."""
+        """See `SessionConnection`."""
         signals, self._signals, self._signal_bytes = self._signals, [], 0
         return signals
 
     def close(self) -> None:
-        """See `ClientConnection`. Its memory is free at once, although it forms a cycle with its session."""
+        """See `SessionConnection`. Its memory is free at once, although it forms a cycle with its session."""
         self._end_session()
-        self._replies.clear()
+        self.waiting.clear()
         self._sizes.clear()
         self._signals, self._signal_bytes, self._taken_bytes = [], 0, 0
 
     def _end_session(self) -> None:
         self._others.pop(self, None)
         self.session.close()
-        self._end_diversion()
-        self._reader.unpark_all()
+        self.is_closed = True
+        self.on_news()
 
     def _names_now(self) -> NamesAtOnce:
         names, known = self.client.names, self._names
@@ -224,15 +218,11 @@ class ProxyConnection:
             reply = replace(reply, reported=self._reported)
         if self._long_sql and reply.is_final:
             self._long_sql.pop(reply.sequence, None)
-        if (diversion := self.diversion) is not None and reply.transaction is not None:
-            self._taken_bytes = size_bytes = _size_of(reply)
-            diversion.inbox.post([(diversion.line, _ready_to_encode(reply))])
-        else:
-            self._end_diversion()
-            self._replies.append(reply)
-            self._sizes.append(size_bytes := _size_of(reply))
-            self._reader.unpark()
-        self._kept.note_transit(size_bytes)
+        self.waiting.append(reply)
+        self._sizes.append(size_bytes := _size_of(reply) if reply.rows else 0)
+        if size_bytes:
+            self._kept.note_transit(size_bytes)
+        self.on_news()
 
     def signal(self, signal: Signal) -> None:
         """See `Owner`."""
@@ -266,20 +256,10 @@ class ProxyConnection:
         self.signal(Signal.ending(why))
         self._end_session()
 
-    def _end_diversion(self) -> None:
-        if self.diversion is not None:
-            self.diversion.inbox.post([(self.diversion.line, None)])
-            self.diversion = None
-
 
 def _size_of(reply: StatementReply) -> int:
     rows = reply.rows
     return sum(map(len, rows.records)) + _RECORD_BYTES * len(rows) if type(rows) is StoredRows else measured_bytes(rows)
-
-
-def _ready_to_encode(reply: StatementReply) -> StatementReply:
-    rows = reply.rows
-    return replace(reply, rows=list(rows)) if type(rows) is StoredRows and len(rows) < _FEW_RECORDS else reply
 
 
 def _prepared(names: Names, name: str, statement: Statement) -> Prepared:

@@ -10,7 +10,6 @@ from typing import Final, override
 
 import trio
 
-from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import ALL_JOURNALS_BYTES, MAX_CONNECTIONS, MAX_PROXY_BYTES
 from mynode.base.security.certificates import Certificates
@@ -25,12 +24,10 @@ from mynode.postgres.kept_memory import KeptMemory
 from mynode.postgres.login import log_in
 from mynode.postgres.requests import CancelKey, RequestReader, StartUp
 from mynode.postgres.server import ProtocolServer, Serve, replicates, start_settings, user_of
-from mynode.postgres.switchboard import Switchboard
 from mynode.proxy.connection import ProxyConnection
 from mynode.proxy.login import RelayedLogin, is_a_stranger
 from mynode.proxy.passing import PassedConnections
 from mynode.proxy.upstream import Route, Upstream
-from mynode.session.api import StatementRequest
 
 PATIENCE_S: Final = 30.0
 ROUTE: Final = "mynode.route"
@@ -40,15 +37,6 @@ _PROBE_TIMEOUT_S: Final = 1.5
 """With these, a frozen node is noticed after two and a half seconds at most."""
 _COPIES_WHILE_SENDING: Final = 3
 """The bytes that the socket has not taken, and the buffer that they came from, which is twice as long on average."""
-
-
-class _Submitter:
-    def __init__(self, dispatcher: Dispatcher) -> None:
-        self.dispatcher = dispatcher
-
-    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
-        for connection, request in statements:
-            connection.submit((request,))
 
 
 class Proxy(ProtocolServer):
@@ -68,7 +56,7 @@ class Proxy(ProtocolServer):
         counters: Counters,
         route: Route,
         passed: PassedConnections | None,
-        switchboard: Switchboard | None,
+        dispatcher: Dispatcher,
         certificates: Certificates | None,
         allows_plain: bool,
         max_clients: int,
@@ -79,8 +67,8 @@ class Proxy(ProtocolServer):
             max_clients=max_clients,
             certificates=certificates,
             allows_plain=allows_plain,
-            switchboard=switchboard,
         )
+        self._dispatcher = dispatcher
         self.upstreams, self.counters = upstreams, counters
         self._route, self._passed = route, passed
         self._opening_timeout_s += max(each.nodes.options.patience for each in upstreams.values())
@@ -106,11 +94,16 @@ class Proxy(ProtocolServer):
         ) as login:
             await log_in(stream, reader, login, None)
         connection = ProxyConnection(
-            upstream.nodes, login.result, random=self._random, rank=rank, others=upstream.connections, kept=self.kept
+            upstream.nodes,
+            login.result,
+            random=self._random,
+            rank=rank,
+            others=upstream.connections,
+            kept=self.kept,
+            dispatcher=self._dispatcher,
         )
 
-        def transit_bytes() -> int:
-            unsent_bytes = stream.sending_bytes
+        def transit_bytes(unsent_bytes: int) -> int:
             return connection.waiting_bytes(is_sending=unsent_bytes > 0) + _COPIES_WHILE_SENDING * unsent_bytes
 
         return partial(self._serve_admitted, stream, reader, start, connection, login.result.user, None, transit_bytes)
@@ -151,7 +144,7 @@ async def open_proxy(
             members that they announce. The transports must open relays.
         patience_s: how long a statement or a login waits for a node with a majority.
         passed: without it, replication connections are refused.
-        dispatcher: that of the transports. With it, the proxy uses a `Switchboard`, which needs real sockets.
+        dispatcher: that of the transports.
         max_bytes: the memory for all clients; see `KeptMemory`.
     """
     options = ClientOptions(
@@ -163,8 +156,6 @@ async def open_proxy(
             nodes = NodeSet(transports, options, nursery, make_transport)
             nodes.counters, nodes.budget, upstreams[name] = counters, budget, Upstream(nodes)
             nursery.start_soon(upstreams[name].run)
-        if (switchboard := None if dispatcher is None else Switchboard(_Submitter(dispatcher))) is not None:
-            nursery.start_soon(switchboard.run)
         try:
             yield Proxy(
                 upstreams,
@@ -173,7 +164,7 @@ async def open_proxy(
                 counters=counters,
                 route=route,
                 passed=passed,
-                switchboard=switchboard,
+                dispatcher=dispatcher or Dispatcher(),
                 certificates=certificates,
                 allows_plain=allows_plain,
                 max_clients=max_clients,

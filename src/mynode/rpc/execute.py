@@ -13,13 +13,11 @@ from uuid import UUID
 
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.ports import ClientConnection, Diversion, Diverted
+from mynode.actors.plumbing.ports import ClientConnection
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
-from mynode.base.invariant import unreachable
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S, MAX_EXECUTE_BYTES, MAX_PARAMETERS
 from mynode.base.remote_errors import RESULT_LOST
 from mynode.base.sql_errors import FeatureNotSupportedError, ProgramLimitExceededError
-from mynode.rpc.bridge import in_trio
 from mynode.rpc.direct import answer_nowait
 from mynode.rpc.generated.mynode.v1 import ExecuteRequest
 from mynode.rpc.generated.mynode.v1 import Value as ProtoValue
@@ -69,24 +67,22 @@ async def execute(stream: Stream[ExecuteRequest, ProtoMessage], connect: Callabl
         await stream.send_message(response)
 
 
-class _OnlyReply(asyncio.Future[StatementReply | None]):
-    """The `Recipient` of a call's connection. Its result is None if the replies must be taken from the connection."""
-
-    def post(self, message: Diverted) -> None:
-        if not self.done():
-            self.set_result(message[0][1])
-
-
 async def _answer(request: StatementRequest, connection: ClientConnection) -> Encoded:
-    """Most statements have one reply, which needs no Trio task to wait for it."""
-    response, only = _Response(), _OnlyReply()
+    """Raises the statement's error."""
+    response, news = _Response(), asyncio.Event()
     try:
-        connection.diversion = Diversion(only, None)
+        connection.on_news = news.set
         connection.submit([request])
-        if (reply := await only) is None:
-            return await in_trio(_collect, connection, response)
-        signals = [each for session, signal in connection.take_signals() for each in signal.replies(session)]
-        return response.add([*signals, reply]) or unreachable("a diverted reply is final")
+        while True:
+            while not (replies := connection.take_all()):
+                if connection.is_closed:
+                    raise OutcomeUnknownError(
+                        "the node stopped before the statement was answered: it may have been executed"
+                    )
+                news.clear()
+                await news.wait()
+            if (message := response.add(replies)) is not None:
+                return message
     finally:
         connection.close()
 
@@ -151,13 +147,6 @@ class _Response:
             if reply.completion is not None:
                 return Encoded(_encode_head(self._columns, reply.completion, reply.version) + self._rows)
         return None
-
-
-async def _collect(connection: ClientConnection, response: _Response) -> Encoded:
-    while replies := await connection.replies():
-        if (message := response.add(replies)) is not None:
-            return message
-    raise OutcomeUnknownError("the node stopped before the statement was answered: it may have been executed")
 
 
 def _not_lasting(reply: StatementReply) -> MyNodeError:

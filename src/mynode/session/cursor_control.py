@@ -6,7 +6,7 @@ from dataclasses import replace
 from math import inf
 from typing import assert_never
 
-from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, NoActiveTransactionError
+from mynode.base.sql_errors import DuplicateCursorError, FeatureNotSupportedError, NoActiveTransactionError, SqlError
 from mynode.mvcc.transaction import Transaction
 from mynode.session.api import Completion, Notice, Portal, StatementRequest
 from mynode.session.cursors import query_of
@@ -132,6 +132,8 @@ class CursorControl:
             if portal.only_opens and not (yield from self._is_plain_query(request, parsed, block)):
                 yield self._runner.done(request, WriteResult(Completion("BOUND", -1)), request.floor)
                 return
+            if not (portal.name or portal.only_opens) and (yield from self._send_if_short(request, parsed, block)):
+                return
             first = 0 if portal.only_opens else portal.max_rows or inf
             cursor, notices = yield from self._open(request, parsed, block, first)
             if not portal.name and portal.name in self._cursors:
@@ -146,6 +148,25 @@ class CursorControl:
         notices += yield from compute(self._runner, cursor, cursor.missing(FetchFrom.HERE, count))
         run = _fetched(cursor, request, FetchFrom.HERE, count, "PORTAL", notices)
         yield from self._runner.send(request, request.floor, cursor.columns, run)
+
+    def _send_if_short(
+        self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock
+    ) -> Steps[bool]:
+        """A pure query with a short result needs no cursor. Its run may be dropped, so a later row can fail."""
+        runner = self._runner
+        if not (yield from self._is_plain_query(request, parsed, block)) or block.transaction is None:
+            return False
+        if not (bound := runner.bound(request, parsed, block.transaction)).prepared.is_pure:
+            return False
+        try:
+            first = runner.first_rows(request, bound, block.transaction, block.now)
+        except SqlError:
+            return False
+        if first.completion is None:
+            first.drop()
+            return False
+        yield from runner.send_rows(request, first)
+        return True
 
     def _is_plain_query(
         self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock

@@ -949,7 +949,7 @@ def _check_columns(request: StatementRequest, prepared: PreparedStatement, trans
 
 
 def _fit_together(held: Sequence[Row], batch: Sequence[Row]) -> bool:
-    """A small result is sent as one part, so that its statement can stay in its batch."""
+    """A small result is sent as one part, so that its statement needs no task."""
     if len(held) + len(batch) > ROWS_PER_BATCH or type(held) is not list or type(batch) is not list:
         return False
     return estimated_bytes(held) + estimated_bytes(batch) <= SHORT_ROWS_BYTES

@@ -1,9 +1,7 @@
 """One SQL session. It takes statements, yields effects (`session.effects`) and gets their answers.
 
 This is a sans-I/O state machine: when it needs a view of the data or wants to propose an entry, it yields an effect,
-and its driver sends the answer. The steps are the same whether they run in a batch (`actors.rpc_front`) or alone
-(`actors.sql_session`), and `Session._run` is the one place that chooses them. A batch
-needs no steps for a `Session.pure_query` with a short result.
+and its driver sends the answer (`actors.sql_session`). `Session._run` is the one place that chooses the steps.
 
 `session.autocommit` explains how statements outside a transaction run, and why they are strictly serializable.
 `session.explicit` explains transactions from BEGIN to COMMIT.
@@ -11,7 +9,6 @@ needs no steps for a `Session.pure_query` with a short result.
 
 from __future__ import annotations
 
-import re
 from collections.abc import Callable
 from dataclasses import replace
 from datetime import datetime
@@ -22,6 +19,7 @@ from typing import Final
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, SnapshotTooOldError
 from mynode.base.ids import SessionId
 from mynode.base.limits import LONG_BYTES
+from mynode.base.pausing import Work
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     AdvisoryLocksLostError,
@@ -39,12 +37,10 @@ from mynode.session.data import SessionRegistry
 from mynode.session.effects import Limit
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.plans import CHANGES, Plans
-from mynode.session.queries import Query
 from mynode.session.roaming import Roaming
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import DATABASE
 from mynode.session.state_control import StateControl
-from mynode.session.statement import Statement
 from mynode.session.steps import SNAPSHOT, Steps, WriteResult, open_view
 from mynode.session.tickets import Ticket
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
@@ -55,7 +51,6 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parsed import may_create_temporary
 lazy from mynode.session.cursor_control import CursorControl
 
-_NO_QUERY: Final = re.compile(r"(?i)insert|update|delete|begin|commit|end").match
 _CREATE_NOTHING: Final = frozenset((ast.Query, ast.Begin, ast.Commit, *CHANGES))
 
 
@@ -185,36 +180,7 @@ class Session:
         except MyNodeError:
             return text, []
 
-    def pure_query(self, request: StatementRequest) -> Query | None:
-        """Begin the statement for `session.queries`, if it is a pure query and needs no step before its snapshot."""
-        data, portal = self.data, request.portal
-        if (
-            _NO_QUERY(request.sql)
-            or request.is_retry
-            or request.state is not None
-            or request.declared is not None
-            or request.draws is not None
-            or request.move is not None
-            or data.advisory.is_used
-            or (portal is not None and (portal.name or portal.goes_on or portal.only_opens))
-        ):
-            return None
-        if (block := data.block) is None:
-            if request.transaction or data.needs_defaults:
-                return None
-        elif not block.is_ready_for_query or request.transaction not in (None, block.number):
-            return None
-        variables, needs_snapshot = data.variables(), block is None or block.needs_snapshot
-        if not (needs_snapshot or self._runner.knows_rights):
-            return None
-        known = self._plans.find(request.sql, request.parameters, request.parameter_types, data.meaning())
-        if known is None or not known[0].prepared.is_pure or (effective := data.state.settings.effective).is_tracing:
-            return None
-        data.backend.sql, data.limit_ms = request.sql, effective.statement_timeout_ms
-        data.locks.sequence = request.sequence
-        return Query(self._runner, request, known, needs_snapshot, variables)
-
-    def execute(self, request: StatementRequest) -> Statement:
+    def execute(self, request: StatementRequest) -> Work:
         """Begin a statement. An error that the driver throws into a step becomes the statement's final reply.
 
         Before the first step, the session already follows the client's request: see `SessionData.follow`.
@@ -232,14 +198,7 @@ class Session:
         data.backend.sql, data.limit_ms = request.sql[:LONG_BYTES], effective.statement_timeout_ms
         data.locks.sequence, data.locks.timeout_ms = request.sequence, effective.lock_timeout_ms
         steps = steps or (self._traced_steps(request) if effective.is_tracing else self._steps(request))
-        return Statement(steps, data.variables().copy())
-
-    def go_on(self, query: Query) -> Statement:
-        """The steps that end a pure query, after a run on its snapshot or without one."""
-        if query.can_go_on:
-            return Statement(self._steps(query.request, query.rest()), query.variables)
-        query.drop_run()
-        return self.execute(query.request)
+        return Work(steps, data.variables().copy())
 
     def _refused_steps(self, request: StatementRequest, error: MyNodeError) -> Steps[None]:
         yield self._runner.refusal(request, error)
@@ -255,14 +214,12 @@ class Session:
         finally:
             data.tracing = None
 
-    def _steps(self, request: StatementRequest, begun: Steps[None] | None = None) -> Steps[None]:
-        """All steps of the statement, or those that are left of it. An error becomes its final reply."""
+    def _steps(self, request: StatementRequest) -> Steps[None]:
+        """All steps of the statement. An error becomes its final reply."""
         data, runner = self.data, self._runner
         was_in_block = data.block is not None
         data.settled = data.state.settings
         try:
-            if begun is not None:
-                return (yield from begun)
             if request.move is not None:
                 return (yield from arrive(runner, self._engine, request, request.move))
             if data.roaming is not None:

@@ -121,7 +121,7 @@ class Statistics:
         return found
 
     def add(self, runs: Iterable[Ended]) -> None:
-        """Count these runs. Those of a batch are often alike, and are then counted together."""
+        """Count these runs. Those of a turn are often alike, and are then counted together."""
         for run, alike in groupby(runs):
             self._add(run, len(list(alike)))
 

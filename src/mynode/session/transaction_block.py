@@ -115,14 +115,6 @@ class TransactionBlock:
         coordinator = self.coordinator
         return coordinator is None or coordinator.level is _READ_COMMITTED or not self.has_snapshot
 
-    @property
-    def is_ready_for_query(self) -> bool:
-        """Whether a query would wait for nothing but a snapshot, and `undo_open` would undo it on an outdated one."""
-        if self.status is not _OPEN or self.deferral.is_copying:
-            return False
-        coordinator = self.coordinator
-        return coordinator is None or coordinator.level is _READ_COMMITTED or (self.has_snapshot and self.holds_view)
-
     @classmethod
     def lost(cls, number: int, settings: Settings) -> TransactionBlock:
         """A transaction that the client believes to be open, but that no session has. It can only be ended."""
@@ -160,11 +152,6 @@ class TransactionBlock:
         self.coordinator, self.transaction, coordinator.is_explicit = coordinator, coordinator.transaction, True
         self.holds_view = coordinator.transaction.notes.are_ignored = True  # `Coordinator.run` makes its own notes.
         return coordinator
-
-    def undo_open(self) -> None:
-        """Forget the view, because its first query has not counted. The transaction has done nothing else."""
-        self.coordinator = self.transaction = None
-        self.holds_view = self.has_snapshot = False
 
     def note_run(self, prepared: PreparedStatement) -> Locks | None:
         """The statement runs next. A query keeps its tables from being dropped until the transaction ends.

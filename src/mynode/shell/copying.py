@@ -43,8 +43,8 @@ lazy from mynode.postgres.copying import (
     select_of,
     usual_columns,
 )
-lazy from mynode.postgres.statements import is_copy
 lazy from mynode.shell.file_layout import DateOrder, Layout, Problem, hint_for_value
+lazy from mynode.sql.syntax.outline import Kind, kind_of
 lazy from mynode.sql.syntax.parser import parse
 
 _COMMAND: Final = re.compile(
@@ -88,7 +88,7 @@ def awaits_data(text: str) -> bool:
 
 
 def _is_copy_from(sql: str) -> bool:
-    if not is_copy(sql):
+    if kind_of(sql) is not Kind.COPY:
         return False
     try:
         copy = parse(sql)
@@ -99,7 +99,7 @@ def _is_copy_from(sql: str) -> bool:
 
 def copy_statement(sql: str) -> ast.Copy | None:
     """The statement, if it is a COPY. Raises the `SqlError` of an invalid one."""
-    copy = parse(sql) if "copy" in sql.lower() and is_copy(sql) else None
+    copy = parse(sql) if "copy" in sql.lower() and (kind_of(sql) is Kind.COPY) else None
     return copy if isinstance(copy, ast.Copy) else None
 
 

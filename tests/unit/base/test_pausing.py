@@ -7,7 +7,7 @@ import sys
 import threading
 import weakref
 from collections.abc import Callable, Generator, Iterator
-from contextvars import ContextVar, copy_context
+from contextvars import Context, ContextVar, copy_context
 from decimal import Decimal, getcontext, localcontext
 from time import perf_counter
 
@@ -16,11 +16,12 @@ import pytest
 from mynode.base import pausing
 from mynode.base.errors import QueryMemoryError
 from mynode.base.pausing import (
+    END,
     TURN_S,
     Pause,
     TooLongError,
+    Work,
     counted_turns,
-    each_in_turn,
     empty,
     paced,
     pause_if_due,
@@ -377,30 +378,32 @@ def spin(calls):
         pause_if_due()
 
 
-def test_a_call_that_waits_or_outlasts_a_turn_keeps_its_stack_and_the_others_go_on():
-    done = []
-
+def test_work_that_waits_or_outlasts_a_turn_keeps_its_stack_and_other_work_goes_on():
     def work(item):
-        done.append(wait_for("question") if item == "waits" else spin(item) or item)
-
-    def rest(item):
-        yield f"after {item}"
+        return Work(steps(lambda: wait_for("question") if item == "waits" else spin(item) or item), copy_context())
 
     with counted_turns(100):
-        long, waiting = filter(None, each_in_turn([60, 61, 500, "waits", 62], work, rest))
-        assert (done, long.item, waiting.effect) == ([60, 61, 62], 500, "question")
-        assert waiting.steps.send("answer") == "after waits"
-        assert [effect for effect in long.steps if effect != Pause()] == ["after 500"]
-        waiting.steps.close()
-    assert done[3:] == ["answer", 500]
+        works = short, long, waiting, last = [work(item) for item in (60, 500, "waits", 62)]
+        assert [each.advance() for each in works] == [END, Pause(), "question", END]
+        assert [each.stack is not None for each in works] == [False, True, True, False]
+        assert waiting.advance("answer") is END
+        while long.advance() is not END:
+            pass
+    assert [each.answer for each in (short, long, waiting, last)] == [60, 500, "answer", 62]
 
 
-def test_a_call_that_is_closed_during_a_clean_up_does_not_go_on():
-    went_on = []
+def test_work_that_is_closed_during_a_clean_up_does_not_go_on():
+    def cleaning():
+        empty([0] * 20_000)
+        yield "effect"
+        went_on.append(True)
+
+    went_on, work = [], Work(cleaning(), copy_context())
     with counted_turns(1):
-        (overrun,) = filter(None, each_in_turn(["rows"], lambda _: empty([0] * 20_000), went_on.append))
-        overrun.steps.close()
+        assert work.advance() == Pause()
+        work.close()
     assert not went_on
+    assert work.stack is None
 
 
 @pytest.mark.parametrize(("work", "pauses"), [(lambda: spin(1_000), 2), (lambda: wait_for("question"), 0)])
@@ -434,3 +437,18 @@ def test_a_turn_is_prolonged_once_and_no_other_with_it() -> None:
             running.close()
             lengths.append(round(len(calls) / 100))
     assert lengths == [4, 1]
+
+
+def test_work_that_pauses_inside_another_context_goes_on_in_it() -> None:
+    name = ContextVar("name", default="outer")
+
+    def inner() -> str:
+        name.set("inner")
+        wait_for("effect")
+        return name.get()
+
+    def steps():
+        yield copy_context().run(inner), name.get()
+
+    work = Work(steps(), Context())
+    assert [work.advance(), work.advance(), work.advance()] == ["effect", ("inner", "outer"), END]

@@ -54,7 +54,7 @@ async def test_actors_have_bounded_inboxes_and_nobody_can_call_them(nursery, aut
     owners = {task.coro.cr_frame.f_locals.get("self") for task in tasks}
     running = [each for each in owners if is_actor(each) or is_job(each)]
     names = {type(each).__module__.rpartition(".")[2] for each in running if is_actor(each)}
-    assert names == MAY_WAIT_FOR.keys() - {"sql_session", "switchboard", "locks"}
+    assert names == MAY_WAIT_FOR.keys() - {"locks"}
     for each in running:
         assert [name for name in dir(each) if not name.startswith("_")] == ["run"], each
         inbox = getattr(each, "_inbox", None)
@@ -73,7 +73,7 @@ def test_actors_wait_for_full_inboxes_in_one_direction():
     order = list(MAY_WAIT_FOR)
     assert all(order.index(name) < order.index(other) for name in order for other in MAY_WAIT_FOR[name])
     found = {
-        path.stem.replace("state_access", "sql_session"): waited_for
+        path.stem.replace("state_access", "rpc_front"): waited_for
         for path in SOURCE.rglob("*.py")
         if (waited_for := set(re.findall(r"await self\._(\w+)\.send\(", path.read_text())) & MAY_WAIT_FOR.keys())
     }

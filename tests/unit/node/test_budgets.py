@@ -16,7 +16,6 @@ import mynode
 from benches.counting import Counts
 from mynode.loop.dispatcher import Dispatcher
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 from mynode.proxy import Route, open_proxy
 from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_postgres_pipelines import SYNC, execute, message, parse, query
@@ -72,7 +71,6 @@ def requests(script, account):
 
 
 async def connect(server, level, nursery, stack):
-    """The switchboard needs real sockets."""
     with socket.create_server(("127.0.0.1", 0)) as listener:
         pair = socket.create_connection(listener.getsockname()), listener.accept()[0]
     ours, its = (trio.SocketStream(stack.enter_context(trio.socket.from_stdlib_socket(each))) for each in pair)
@@ -112,8 +110,7 @@ async def work_for(script, clients, way, level):
         for sql in SCHEMA:
             await SqlClient(leader).execute(sql)
         if way == "direct":
-            nursery.start_soon((switchboard := Switchboard(leader.front)).run)
-            server = PostgresServer(leader.front, Random(1), switchboard=switchboard)
+            server = PostgresServer(leader.front, Random(1))
         else:
             clusters = {"": ([cluster.relay_transport(cluster.address(leader.node_id))], None)}
             server = await stack.enter_async_context(

@@ -31,7 +31,7 @@ from mynode.postgres.requests import (
     Sync,
     Terminate,
 )
-from mynode.postgres.series import Scripts
+from mynode.postgres.scripts import Scripts
 
 
 def framed(kind: bytes, body: bytes = b"") -> bytes:
@@ -160,7 +160,8 @@ def test_a_request_over_the_limit_is_one_error_and_copy_data_has_no_limit(portio
     reader, found = RequestReader(max_bytes=100), []
     for start in range(0, len(data), portion):
         reader.feed(data[start : start + portion])
-        found += reader.requests()
+        while more := reader.requests():
+            found += more
         assert reader.waiting_bytes < 5
     first, refused, *pieces, last = found
     assert (first, refused.error.sqlstate, last) == (Sync(), "54000", Sync())

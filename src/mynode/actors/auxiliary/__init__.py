@@ -1,1 +1,1 @@
-"""The actors that serve the five main ones: batching, locks, links to other nodes, checkpoints and housekeeping."""
+"""The actors that serve the four main ones: batching, locks, links to other nodes, checkpoints and housekeeping."""

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import suppress
-from operator import attrgetter
-from typing import Final, Protocol, TypeAlias
+from collections import deque
+from collections.abc import Callable, Sequence, Sized
+from typing import Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.ports import Diversion
 from mynode.base.errors import MyNodeError, NodeBusyError
 from mynode.base.ids import SessionId
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, CONNECTION_OUTBOX_REPLIES, MAX_UNREAD_NOTIFICATION_BYTES
@@ -39,21 +37,18 @@ class Connection(Protocol):
     pid: int
     """The process id of its newest session."""
 
-    diversion: Diversion | None
-    """See `ClientConnection.diversion`. While it is set, `post` must not be used."""
-
-    overflow: list[StatementReply]
-    """Replies from `post` that wait because the client reads too slowly."""
+    overflow: Sized
+    """Not empty while the client reads too slowly. Then a reply must wait in `put`."""
 
     @property
     def user(self) -> str:
         """The authenticated user."""
 
     async def put(self, reply: StatementReply) -> None:
-        """Queue a reply; waits while the client does not read. `more`: another reply follows soon."""
+        """Queue a reply; waits while the client does not read."""
 
     def post(self, replies: Sequence[StatementReply]) -> None:
-        """Queue final replies without waiting. Their statements must have begun while `overflow` was empty."""
+        """Queue final replies without waiting. Their statements must have ended while `overflow` was empty."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
@@ -65,92 +60,95 @@ class Connection(Protocol):
         """Accept no more replies."""
 
 
-Route: TypeAlias = "Callable[[FrontConnection, Sequence[SessionRequest]], Sequence[SessionRequest]]"
+class Router(Protocol):
+    """What a connection needs of its node; implemented by `actors.shared.entrance`."""
+
+    def submit_one(self, connection: Connection, request: StatementRequest) -> None:
+        """Hand the statement to its session."""
+
+    def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
+        """Hand requests to their sessions, and return those that the node cannot take."""
+
+    def closed(self, connection: Connection) -> None:
+        """End the connection's sessions."""
 
 
 class FrontConnection:
-    """Connects one client stream or call with its sessions. Both directions are bounded.
+    """Connects one client stream or call with its sessions. Implements `Connection` and `ClientConnection`.
 
     While a client does not read, its sessions wait in `put`, so a slow client needs little memory. Large results come
     in parts, which have an even lower limit.
 
     Args:
-        route: hands requests to their sessions, and returns those that the node cannot take.
-        on_close: called once, when the client has gone or the node closes the connection.
         user: the authenticated user, who owns all sessions of the connection.
+
+    Invariant: `overflow` is `waiting` while that has `CONNECTION_OUTBOX_REPLIES` or more, and otherwise empty.
     """
 
-    def __init__(self, route: Route, on_close: Callable[[FrontConnection], None], user: str = SUPERUSER) -> None:
+    def __init__(self, router: Router, user: str = SUPERUSER) -> None:
         self.user = user
         self.user_id: int | None = None
-        self._route = route
-        self._on_close = on_close
-        self._replies, self._outbox = trio.open_memory_channel[Sequence[StatementReply]](CONNECTION_OUTBOX_REPLIES)
-        self._posted = 0
-        """How many replies from `post` are in the queue."""
-        self._parts = trio.Semaphore(CONNECTION_OUTBOX_PARTS)
-        """The remaining room in the queue for partial replies."""
-        self._until_taken = trio.lowlevel.ParkingLot()
-        """The sessions that have queued a long row. They read no further one meanwhile."""
-        self._refused: list[StatementReply] = []
-        self.overflow: list[StatementReply] = []
-        self._closed = False
-        self.client = ClientState()
-        self.pid = 0
+        self.client, self.pid = ClientState(), 0
+        self._router = router
+        self.waiting: deque[StatementReply] = deque()
+        self.overflow: Sized = ()
+        self._parts = self._refusals = 0
+        """How many of the waiting replies are not final, and how many refusals have joined an overflow."""
+        self._readers, self._writers = trio.lowlevel.ParkingLot(), trio.lowlevel.ParkingLot()
+        self.is_closed = False
+        self.on_news: Callable[[], object] = self._readers.unpark_all
         self.on_signal: Callable[[Signal], None] | None = None
         self._signals: list[tuple[SessionId, Signal]] = []
         self._signal_bytes = 0
-        self.diversion: Diversion | None = None
 
     # --- the transport's side ----------------------------------------------------------------------------------------
 
-    def submit(self, requests: Sequence[SessionRequest]) -> None:
-        """Hand a frame of requests to the node. Never waits: requests that the node cannot take are refused.
+    def run(self, request: StatementRequest) -> None:
+        """See `SessionConnection`."""
+        if not self.is_closed:
+            self._router.submit_one(self, request)
 
-        Does nothing on a closed connection, where nobody would read the answer.
-        """
-        if self._closed:
-            return
-        for request in self._route(self, requests):
+    def submit(self, requests: Sequence[SessionRequest]) -> None:
+        """See `SessionConnection`. Does nothing on a closed connection, where nobody would read the answer."""
+        for request in () if self.is_closed else self._router.submit(self, requests):
             self.refuse(
                 request,
                 NodeBusyError("the node has too many requests waiting", hint="Send the statement again later."),
             )
 
-    async def replies(self) -> list[StatementReply]:
-        """Wait for a reply, then take all waiting ones.
+    def take(self) -> StatementReply:
+        """See `SessionConnection`."""
+        reply = self.waiting.popleft()
+        if self._parts or self.overflow is self.waiting:
+            self._parts -= not reply.is_final
+            if len(self.waiting) < CONNECTION_OUTBOX_REPLIES:
+                self.overflow, self._refusals = (), 0
+                self._writers.unpark_all()
+        return reply
 
-        The result is empty if the connection is closed.
-        """
-        replies: list[StatementReply] = []
-        try:
-            if not self._refused:
-                replies += await self._outbox.receive()
-            while True:
-                replies += self._outbox.receive_nowait()
-        except trio.WouldBlock, trio.EndOfChannel, trio.ClosedResourceError:
-            refused, self._refused, self.overflow, self._posted = self.overflow + self._refused, [], [], 0
-            if self._parts.value < CONNECTION_OUTBOX_PARTS:
-                self._until_taken.unpark_all()
-                for reply in replies:
-                    if not reply.is_final:
-                        self._parts.release()
-            # A session's next reply may have entered the queue while an earlier one waited outside.
-            replies = sorted(replies + refused, key=attrgetter("sequence")) if refused else replies
-            if self._signals and self.on_signal is None:
-                replies[:0] = [reply for session, signal in self.take_signals() for reply in signal.replies(session)]
-            return replies
+    def take_all(self) -> list[StatementReply]:
+        """See `ClientConnection`."""
+        signals = () if self.on_signal is not None else self.take_signals()
+        told = [reply for session, signal in signals for reply in signal.replies(session)]
+        return told + [self.take() for _ in range(len(self.waiting))]
+
+    async def replies(self) -> list[StatementReply]:
+        """See `ClientConnection`."""
+        await trio.lowlevel.checkpoint()
+        while not ((replies := self.take_all()) or self.is_closed):
+            await self._readers.park()
+        return replies
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
-        """See `ClientConnection.take_signals`."""
+        """See `SessionConnection`."""
         signals, self._signals, self._signal_bytes = self._signals, [], 0
         return signals
 
     def close(self) -> None:
         """The client has gone: close its sessions and cancel their statements."""
-        if not self._closed:
+        if not self.is_closed:
             self.shut()
-            self._on_close(self)
+            self._router.closed(self)
 
     # --- the node's side ---------------------------------------------------------------------------------------------
 
@@ -159,52 +157,25 @@ class FrontConnection:
 
         A cancellation does not interrupt this wait for a final reply, because every statement needs one.
         """
-        if self.diversion is not None and reply.is_final:
-            self.diversion.inbox.post([(self.diversion.line, reply)])
-            return
-        self._end_diversion()
-        try:
-            if reply.is_final:
-                await self._put_final(reply)
-            else:
-                await self._put_part(reply)
-        except trio.ClosedResourceError:
-            return
-
-    def _end_diversion(self) -> None:
-        if self.diversion is not None:
-            self.diversion.inbox.post([(self.diversion.line, None)])
-            self.diversion = None
+        with trio.CancelScope(shield=reply.is_final):
+            await trio.lowlevel.checkpoint()
+            while not self.is_closed and (
+                self.overflow or (self._parts >= CONNECTION_OUTBOX_PARTS and not reply.is_final)
+            ):
+                await self._writers.park()
+        self._parts += not (reply.is_final or self.is_closed)
+        self.post((reply,))
+        if not reply.is_final and has_long_value(reply.rows):  # The session reads no further one meanwhile.
+            while not self.is_closed and any(each is reply for each in self.waiting):
+                await self._writers.park()
 
     def post(self, replies: Sequence[StatementReply]) -> None:
         """See `Connection.post`."""
-        if self._posted >= CONNECTION_OUTBOX_REPLIES:
-            self.overflow += replies
-            return
-        try:
-            self._replies.send_nowait(replies)
-        except trio.WouldBlock:
-            self.overflow += replies
-        except trio.ClosedResourceError:
-            return
-        self._posted += len(replies)
-
-    async def _put_final(self, reply: StatementReply) -> None:
-        try:
-            self._replies.send_nowait((reply,))
-        except trio.WouldBlock:
-            with trio.CancelScope(shield=True):
-                await self._replies.send((reply,))
-
-    async def _put_part(self, reply: StatementReply) -> None:
-        await self._parts.acquire()
-        try:
-            await self._replies.send((reply,))
-        except BaseException:
-            self._parts.release()
-            raise
-        if has_long_value(reply.rows) and self._outbox.statistics().current_buffer_used:
-            await self._until_taken.park()
+        if not self.is_closed:
+            self.waiting += replies
+            if len(self.waiting) >= CONNECTION_OUTBOX_REPLIES:
+                self.overflow = self.waiting
+            self.on_news()
 
     def signal(self, session_id: SessionId, signal: Signal) -> bool:
         """See `Connection.signal`."""
@@ -212,34 +183,22 @@ class FrontConnection:
             return False
         self._signals.append((session_id, signal))
         self._signal_bytes += size_of(signal.notifications)
-        if self.on_signal is not None:
+        if self.on_signal is None:
+            self.on_news()
+        else:
             self.on_signal(signal)
-        elif len(self._signals) == 1:
-            self._wake_reader()
         return True
-
-    def _wake_reader(self) -> None:
-        with suppress(trio.WouldBlock, trio.ClosedResourceError):  # if replies are waiting, the reader wakes anyway
-            self._replies.send_nowait(())
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
-        if not isinstance(request, StatementRequest):
-            return
-        self._end_diversion()
-        reply = StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error))
-        try:
-            self._replies.send_nowait((reply,))
-        except trio.WouldBlock:
-            self._refused.append(reply)
-            if len(self._refused) > REFUSALS:
+        if isinstance(request, StatementRequest):
+            self._refusals += bool(self.overflow)
+            self.post((StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error)),))
+            if self._refusals > REFUSALS:
                 self.close()
-        except trio.ClosedResourceError:
-            return
 
     def shut(self) -> None:
         """Accept no more replies. Waiting ones can still be read."""
-        self._closed = True
-        self._end_diversion()
-        self._replies.close()
-        self._until_taken.unpark_all()
+        self.is_closed = True
+        self._writers.unpark_all()
+        self.on_news()

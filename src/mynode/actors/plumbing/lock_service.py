@@ -1,7 +1,7 @@
 """The node's lock client and, on the leader, the cluster's lock manager. `mynode.transactions` decides.
 
-This is a part of rpc_front, with an inbox of its own for peers, raft and the statements that run alone. The statements
-of a batch call it instead. On the leader they get free locks at once, and release theirs without a message.
+This is a part of rpc_front, with an inbox of its own for peers, raft and the requests that must wait. On the leader,
+a statement gets free locks at once, and releases its own without a message.
 """
 
 from __future__ import annotations

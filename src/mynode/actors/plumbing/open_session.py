@@ -1,12 +1,12 @@
-"""A session together with its limits of time and memory. rpc_front and the session's task hand it to each other."""
+"""A session on its node: its waiting and running statements, and its limits of time and memory."""
 
 from __future__ import annotations
 
-from collections import Counter
-from collections.abc import Callable, Generator, Mapping
+from collections import Counter, deque
+from collections.abc import Awaitable, Callable, Mapping
 from enum import Enum
 from math import inf
-from typing import Any, Final
+from typing import Final
 
 import trio
 
@@ -14,19 +14,22 @@ from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.shared.health import Health, Trouble
 from mynode.actors.shared.scheduler import SMALL_BYTES, Scheduler, Seat
-from mynode.base.errors import CorruptionError, MyNodeError
+from mynode.base.errors import CorruptionError, MyNodeError, NoQuorumError, QueryCanceledError, ShuttingDownError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import Version
+from mynode.base.ids import SessionId, Version
 from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
 from mynode.base.log import Log
-from mynode.session.api import StatementReply, StatementRequest, TransactionStatus
+from mynode.base.pausing import NO_WORK
+from mynode.mvcc.view import ReadView
+from mynode.session.api import StatementReply, StatementRequest
 from mynode.session.backends import Activity, terminated
-from mynode.session.effects import Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
+from mynode.session.effects import Answer, Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
 from mynode.session.session import Session
 from mynode.session.settings import SLOW_DURATION, SLOW_STATEMENTS
 from mynode.session.state import SessionState
 from mynode.session.statistics import Ended
 from mynode.session.system_settings import stored_default
+from mynode.session.transaction_block import view_too_old
 from mynode.session.vacuum import Vacuum
 from mynode.transactions.held_locks import Releases
 
@@ -41,6 +44,9 @@ _WAITS: Final[Mapping[type, str]] = {
     Emit: "client_ms",
 }
 """Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
+_WITHOUT_VIEW: Final = frozenset((OpenView, OpenFreshView, RunInBatch))
+"""A statement that waits for one of these is about to leave its view anyway."""
+_NO_REQUEST: Final = StatementRequest(b"", 0, "", (), 0, False, 0)
 _LOOK_S: Final = 1.0
 """How often a busy session reads the stored threshold for slow statements."""
 
@@ -74,56 +80,44 @@ class Reason(Enum):
     MEMORY = "the node needs its memory"
 
 
-class Interruption:
-    """Ends a statement that runs alone, like a cancel scope: anybody can `request` it, and the statement's task looks.
-
-    Attributes:
-        reason: of the first request. From then on, every effect fails that is not needed to end the statement.
-        is_final: whether any request was of a kind that no routine may handle.
-        stop_waiting: ends the wait of the current effect.
-    """
-
-    __slots__ = ("is_final", "reason", "stop_waiting")
-
-    def __init__(self) -> None:
-        self.reason: Reason | None = None
-        self.is_final = False
-        self.stop_waiting: Callable[[], None] | None = None
-
-    def request(self, reason: Reason = Reason.TIME) -> None:
-        """End the statement."""
-        self.reason = self.reason or reason
-        self.is_final |= reason in (Reason.STOP, Reason.MEMORY)
-        if self.stop_waiting is not None:
-            self.stop_waiting()
-
-
 class OpenSession:
-    """Its owner is the session's task while a statement runs alone, and rpc_front at all other times.
+    """rpc_front queues its statements, and sql_session runs them.
 
     A view prevents pages from being reused. So a transaction that is idle for `IDLE_VIEW_S` releases its view, unless a
     cursor reads it, and gets it back with its next statement. If `timeouts` say so, an idle transaction that has
     written is rolled back, and a view that is too old is released even if that ends a cursor or a running statement.
 
-    Args:
-        wake: asks rpc_front to call `release_idle` soon.
-
     Attributes:
-        backend: the session as others see it. Its `activity` is timed by Trio's clock.
+        wake: asks rpc_front to call `release_idle` soon.
+        alarm: when `wake` is called at the latest. Rather than being cleared for each statement, it rings in vain.
+        waiting: its statements that have not begun.
+        newest, succeeded: the sequence numbers of the last statement that has begun, and of the last that succeeded.
+        unwanted: the statements that were cancelled before they began. A pipeline is cancelled in ascending order.
+        is_closed: whether it ends as soon as no statement runs.
+        backend: the session as others see it.
+        locks: those of the session.
         times_waits: whether it needs `note_answer`.
         logged_s: a statement that takes at least this long is logged.
         view_deadline: when the view that it holds is too old.
-        succeeded: the sequence number of the last statement that succeeded.
         seat: for a statement that takes turns with others, or a transaction that holds much memory; see `turns`.
-        waits: how many ms the statement has waited, by what for; only if slow statements are logged.
-        locks: those of the session.
         ending: why the transaction must end as soon as the session is idle.
-        is_holding: whether the last statement has left a transaction or a cursor open.
-        sending: the interruption of a statement that waits for its client to read a part of its result.
+
+    Attributes while it `is_running` a statement:
+        request, work: the statement, and its steps.
+        activity: its run, timed by Trio's clock.
+        round: a fresh view of this round or a later one is fresh for it; see `ShortWaits.confirmed`.
+        pipelined: for how many of the waiting statements that holds too, if they stay in one transaction.
+        reason: why it must end early. From then on, every effect fails that is not needed to end it.
+        spent_ms: how much of its `statement_timeout` the earlier parts of its COPY have used up.
+        long_wait: what its task is to wait for.
+        stop_waiting: ends that wait.
+        setvals: a run, and by sequence the name of its last `setval`.
+        waits: how many ms it has waited, by what for; only if slow statements are logged.
     """
 
     def __init__(
         self,
+        session_id: SessionId,
         session: Session,
         connection: Connection,
         wake: Callable[[], None],
@@ -133,25 +127,29 @@ class OpenSession:
         scheduler: Scheduler,
         health: Health,
     ) -> None:
-        self.session = session
-        self.connection = connection
+        self.id, self.session, self.connection, self.wake = session_id, session, connection, wake
+        self._access, self._scheduler, self._health = access, scheduler, health
+        self._data, self.locks = session.data, session.data.locks
         self.timeouts = timeouts
         self._shortest_idle_s = min(timeouts.idle_in_transaction_s, IDLE_VIEW_S)
-        self._wake = wake
-        self._access = access
-        self._scheduler = scheduler
-        self._health = health
-        self.times_waits = False
-        self.logged_s = self._default_logged_s = inf
+        self.alarm = self.view_deadline = self.logged_s = self._default_logged_s = inf
+        self.waiting: deque[StatementRequest] = deque()
+        self.newest = self.succeeded = self.round = self.pipelined = 0
+        self.unwanted = range(1)
+        self.is_running = self.is_closed = self.has_ended = self.has_task = self.times_waits = False
+        self.request, self.work = _NO_REQUEST, NO_WORK
+        self.reason: Reason | None = None
+        self._is_fatal = False
+        """Whether any interruption was of a kind that no routine may handle."""
+        self._limit_ms: float = inf
+        self.long_wait: Callable[[], Awaitable[Answer]] | None = None
+        self.stop_waiting: Callable[[], None] | None = None
+        self.setvals: tuple[Activity | None, dict[int, bytes]] = None, {}
         self._looks_at = -inf
         self._looked_at: SessionState | None = None
-        self.view_deadline = inf
-        self.succeeded = 0
+        self._waits_since = self.spent_ms = 0.0
         self.seat: Seat | None = None
         self.waits: Counter[str] = Counter()
-        self.sending: Interruption | None = None
-        self.is_holding = False
-        self._data, self.locks = session.data, session.data.locks
         self.ending: MyNodeError | None = None
         self._is_orphan = False
         self._copied_at = -inf
@@ -159,38 +157,38 @@ class OpenSession:
         self._first_version: Version = 0
         """The node's newest version when the transaction began."""
         backend = self.backend = session.data.backend
+        self.activity = backend.activity
         backend.roll_back = self._terminate
         backend.oldest_version = self._oldest_version
 
     @property
     def is_in_transaction(self) -> bool:
         """Whether an explicit transaction is open, failed or not."""
-        return self.session.transaction_status is not TransactionStatus.IDLE
-
-    @property
-    def activity(self) -> Activity:
-        """The run of the current or last statement."""
-        return self.backend.activity
-
-    @property
-    def limit_ms(self) -> float:
-        """How long the running statement may take, by the limits of its session and the node."""
-        own_ms = self._data.limit_ms
-        return (1000 * self.timeouts.statement_s if own_ms is None else own_ms) or inf
+        return self._data.block is not None
 
     # --- a statement --------------------------------------------------------------------------------------------------
 
-    def begin(self, now: float, version: Version) -> None:
-        """A statement begins, with an `Activity` of its own. `version` is the node's newest."""
+    def begin(self, request: StatementRequest, now: float, version: Version, round_: int) -> None:
+        """A statement begins. `version` is the node's newest, and `round_` its next request for a fresh view."""
+        data = self._data
         if self.ending is not None:
             self.release_idle(now)
-        self.backend.activity = Activity(now, version)
-        if now >= self._looks_at or self._data.state is not self._looked_at:
+        if now >= self._looks_at or data.state is not self._looked_at:
             self._find_threshold(now)
-        if (block := self._data.block) is None or not block.holds_view:
+        if (block := data.block) is None:
+            self.view_deadline, self._first_version, self.pipelined = inf, version, 0
+        elif not block.holds_view:
             self.view_deadline = inf
-            if block is None:
-                self._first_version = version
+        if self.pipelined:
+            self.pipelined -= 1
+        else:
+            self.round, self.pipelined = round_, len(self.waiting)
+        self.activity = self.backend.activity = Activity(now, version)
+        self.request, self.newest, self.is_running, self.spent_ms = request, request.sequence, True, 0
+        self.work = self.session.execute(request)
+        self._limit_ms = (1000 * self.timeouts.statement_s if data.limit_ms is None else data.limit_ms) or inf
+        if not request.timeout_ms or request.sequence in self.unwanted:
+            self.interrupt(Reason.CANCEL if request.sequence in self.unwanted else Reason.TIME)
 
     def _find_threshold(self, now: float) -> None:
         """Unlike other stored defaults, this one reaches open sessions too, because pools keep them for days."""
@@ -214,28 +212,70 @@ class OpenSession:
         transaction = block.transaction
         return self._first_version if transaction is None else min(self._first_version, transaction.version)
 
-    def deadline(self, request: StatementRequest) -> float:
-        """When a statement that waits in a batch must end."""
-        activity = self.backend.activity
-        deadline = activity.started + min(request.timeout_ms, self.limit_ms) / 1000
-        if type(activity.effect) is Lock and self._data.block is not None:
-            return min(deadline, self.view_deadline)
+    def take_limit(self) -> None:
+        """The statement has found a stored `statement_timeout`."""
+        own_ms = self._data.limit_ms
+        self._limit_ms = (1000 * self.timeouts.statement_s if own_ms is None else own_ms) or inf
+
+    def deadline(self) -> float:
+        """When the statement must end, by the limits of its client, its session and the node."""
+        deadline = self.activity.started + min(self.request.timeout_ms, self._limit_ms - self.spent_ms) / 1000
+        if self.view_deadline < deadline and type(self.activity.effect) not in _WITHOUT_VIEW:
+            return self.view_deadline
         return deadline
 
-    def note_wait(self, effect: object, seconds: float) -> None:
-        """The statement has waited so long for this effect."""
-        self.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * seconds)
+    def interrupt(self, reason: Reason) -> None:
+        """End the statement early. If its task waits, that ends too."""
+        self.reason = self.reason or reason
+        self._is_fatal |= reason in (Reason.STOP, Reason.MEMORY)
+        if self.stop_waiting is not None:
+            self.stop_waiting()
 
-    def note_answer(self, effect: object, since: float, now: float) -> None:
-        """A statement in a batch gets the answer for which it has waited since that time."""
-        if isinstance(effect, (OpenFreshView, OpenView)):
-            self.took_view(now)
-        if now > since and self.logged_s < inf:
-            self.note_wait(effect, now - since)
+    def go_on(self) -> bool:
+        """See `GoOn`. As in PostgreSQL, `statement_timeout` strikes only once. The client's own deadline stays."""
+        is_timeout = self._limit_ms < self.request.timeout_ms and self.deadline() < self.view_deadline
+        if self._is_fatal or self.backend.is_terminated or not (self.reason is Reason.CANCEL or is_timeout):
+            return False
+        if self.reason is Reason.TIME:
+            self._limit_ms = inf
+        self.reason, self.backend.client.is_cancelled = None, False
+        return True
 
-    def took_view(self, now: float) -> None:
-        """The statement has got a view."""
-        self.view_deadline = now + self.timeouts.view_s
+    def why_interrupted(self) -> MyNodeError:
+        """The error for the `reason`."""
+        client_ms, effect = self.request.timeout_ms, self.activity.effect
+        if self.reason is Reason.MEMORY:
+            return self._scheduler.used_up()
+        if self.reason is Reason.CANCEL:
+            return QueryCanceledError("canceling statement due to user request")
+        if self.reason is Reason.STOP:
+            return ShuttingDownError.of_node()
+        if self.view_deadline <= self.deadline():
+            return view_too_old()
+        if self._limit_ms < client_ms:
+            detail = f"It was not done in {self._limit_ms:g} ms."
+            return QueryCanceledError("canceling statement due to statement timeout", detail=detail)
+        waited = f"within {client_ms / 1000:g} s"
+        is_behind = self._access.newest_view.version < self.request.floor  # as a node that is cut off stays
+        if isinstance(effect, OpenFreshView) or (is_behind and isinstance(effect, OpenView)):
+            return NoQuorumError(
+                f"no quorum: the leader could not be confirmed {waited}",
+                hint="The statement was not executed. Check the nodes with `mynode status`, then send it again.",
+            )
+        hint = "It was waiting for a lock; pg_locks shows who holds it." if isinstance(effect, Lock) else None
+        return QueryCanceledError(f"canceling statement due to statement timeout: not done {waited}", hint=hint)
+
+    def note_answer(self, answer: Answer, now: float) -> None:
+        """The statement gets the answer to its effect."""
+        effect, since = self.activity.effect, self._waits_since
+        if isinstance(effect, (OpenFreshView, OpenView)) and isinstance(answer, ReadView):
+            self.view_deadline = now + self.timeouts.view_s
+        if effect is not None and self.logged_s < inf:
+            self.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * (now - since))
+
+    def note_effect(self, now: float) -> None:
+        """The statement has yielded an effect."""
+        self._waits_since = now
 
     def send_releases(self, unlock: Callable[[Releases], None] | None = None) -> None:
         """Send the locks that the session has released. Call this before the session waits or replies.
@@ -249,22 +289,25 @@ class OpenSession:
                 (unlock or self._access.unlock)(locks.releases)
             locks.releases = []
 
-    def end(self, now: float, request: StatementRequest, reply: StatementReply | None, ended: list[Ended]) -> None:
+    def end(self, now: float, reply: StatementReply, ended: list[Ended]) -> bool:
         """The statement has ended, with this final reply. Keep only what the transaction or a cursor needs.
 
         The caller must then `send_releases`, and count what this adds to `ended`.
+
+        Returns: whether rpc_front has something to do for the session.
         """
-        data, backend = self._data, self.backend
-        activity = backend.activity
+        data, backend, activity = self._data, self.backend, self.activity
         seconds = activity.took_s = now - activity.started
-        activity.effect, backend.progress, backend.is_terminated = None, None, False
-        if reply is None or (completion := reply.completion) is None:
+        if (completion := reply.completion) is None:
             rows, sqlstate = 0, self._note_error(reply)
         else:
             self.succeeded, rows, sqlstate = reply.sequence, completion.rows_affected, None
-            if request.is_bulk:
+            if self.request.is_bulk:
                 self.session.count_calls(completion.runs - 1)
-        if reply is None or reply.parameter_types is None:  # A description is not a call.
+        activity.effect = backend.progress = self.reason = None
+        self.is_running = self._is_fatal = backend.is_terminated = False
+        self.request, self.work = _NO_REQUEST, NO_WORK  # They may be long.
+        if reply.parameter_types is None:  # A description is not a call.
             ended.append((backend.sql, data.run_by, seconds, rows, sqlstate, data.block is None))
         if self.times_waits:
             if seconds >= self.logged_s:
@@ -273,15 +316,19 @@ class OpenSession:
         if data.advisory.is_used:
             data.settle_advisory_locks()
         if data.block is None and not data.cursors.by_name:
-            self.is_holding, self.ending = False, None
+            self.ending = None
+            if self.seat is not None:
+                self._give_back()
         else:
-            self.is_holding = True
-        if self.seat is not None or (self.is_holding and data.held_bytes > SMALL_BYTES):
-            self._give_back()
+            if self.seat is not None or data.held_bytes > SMALL_BYTES:
+                self._give_back()
+            if not self._may_idle_until_alarm(now):
+                return True
+        return self.is_closed or bool(self.waiting)
 
-    def _note_error(self, reply: StatementReply | None) -> str | None:
+    def _note_error(self, reply: StatementReply) -> str | None:
         """Returns its SQLSTATE."""
-        if reply is None or reply.error is None:
+        if reply.error is None:
             return None
         if reply.error.sqlstate == CorruptionError.sqlstate:
             self._health.begins(Trouble.FILES_DAMAGED, f"its files are damaged: {reply.error.message}")
@@ -305,11 +352,11 @@ class OpenSession:
         timeout_s = self.session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
         return max(self._idle_since, self._copied_at) + timeout_s
 
-    def may_idle_until(self, time: float, now: float) -> bool:
-        """Whether `idle_until` is certainly not before this time, just after a statement. This is much quicker."""
+    def _may_idle_until_alarm(self, now: float) -> bool:
+        """Whether `idle_until` is certainly not before `alarm`, just after a statement. This is much quicker."""
         if self.ending is not None or self._data.state.settings.effective.idle_timeout_ms:
             return False
-        return time <= now + self._shortest_idle_s and time <= self.view_deadline
+        return self.alarm <= now + self._shortest_idle_s and self.alarm <= self.view_deadline
 
     def idle_until(self) -> float:
         """When `release_idle` has something to do."""
@@ -341,7 +388,7 @@ class OpenSession:
     def _terminate(self) -> None:
         """For `pg_terminate_backend`: end the transaction, after the cancelled statement if one runs."""
         self.ending = terminated()
-        self._wake()
+        self.wake()
 
     def detach(self) -> None:
         """The session will end here. If it may go on elsewhere with its locks, it releases nothing any more.
@@ -373,13 +420,13 @@ class OpenSession:
 
     def _end_for_memory(self) -> bool:
         """See `Seat.end`."""
-        if self.sending is not None:
-            self.sending.request(Reason.MEMORY)
+        if self.stop_waiting is not None and type(self.activity.effect) is Emit:
+            self.interrupt(Reason.MEMORY)
             return True
         if self.activity.took_s is None or not self.session.is_holding:
             return False
         self.ending = self._scheduler.used_up()
-        self._wake()
+        self.wake()
         return True
 
     def _give_back(self) -> None:
@@ -391,22 +438,6 @@ class OpenSession:
             self._scheduler.leave(seat)
             if held_bytes <= SMALL_BYTES:
                 self.seat = None
-
-
-class RunAlone(Frozen):
-    """From rpc_front: take the session, end this statement, and answer with `SessionBack`, which repeats `slot`.
-
-    Attributes:
-        steps: what is left of the statement, under `paced`.
-        effect: what they wait for, if their stack has come with them from a batch.
-    """
-
-    session: OpenSession
-    request: StatementRequest
-    steps: Generator[Any, object]
-    effect: object
-    interruption: Interruption
-    slot: object
 
 
 def _threshold_s(text: str) -> float:

@@ -6,12 +6,12 @@ transport implements `PeerTransport`, which peer_link calls. Nothing here depend
 
 from __future__ import annotations
 
-from collections import Counter
+from collections import Counter, deque
 from collections.abc import Callable, Mapping, Sequence
 from contextlib import AbstractAsyncContextManager, AbstractContextManager
 from dataclasses import asdict
 from hashlib import blake2b
-from typing import TYPE_CHECKING, Annotated, Any, Protocol, TypeAlias
+from typing import TYPE_CHECKING, Annotated, Protocol, TypeAlias
 
 from msgspec import Meta
 
@@ -54,56 +54,52 @@ class NodeIdentity(Frozen):
 # --- SQL -------------------------------------------------------------------------------------------------------------
 
 
-Diverted: TypeAlias = list[tuple[Any, StatementReply | None]]
-"""For each `Diversion.line`, the only reply to its statement, or None if the diversion has ended."""
-
-
-class Recipient(Protocol):
-    """Takes diverted replies, as an `Inbox` does."""
-
-    def post(self, message: Diverted, /) -> object:
-        """Take them without waiting."""
-
-
-class Diversion(Frozen):
-    """Where the replies of a connection go instead of its own queue. `line` names it in the messages."""
-
-    inbox: Recipient
-    line: object
-
-
 if TYPE_CHECKING:
     from mynode.actors.plumbing.slot_client import SlotClient
 
 
-class ClientConnection(Protocol):
-    """A client's connection, which carries any number of SQL sessions. One task sends and one receives."""
+class SessionConnection(Protocol):
+    """A client's connection to its SQL sessions, at a node or through a proxy. No method waits.
+
+    Attributes:
+        pid: the process id of its newest session.
+        waiting: the replies that have not been taken. Only read it.
+        is_closed: whether no further reply will join them.
+        on_news: called when either has changed.
+        on_signal: if set, this announces signals for `take_signals`.
+    """
 
     client: ClientState
-
     pid: int
-    """The process id of its newest session."""
-
+    waiting: deque[StatementReply]
+    is_closed: bool
+    on_news: Callable[[], object]
     on_signal: Callable[[Signal], None] | None
-    """If set, this announces signals for `take_signals`. Otherwise `replies` returns them; see `Signal.replies`."""
 
-    diversion: Diversion | None
-    """If set, one statement runs at a time, and its reply goes here if it is the only one. Otherwise this ends."""
+    def run(self, request: StatementRequest) -> None:
+        """Hand a statement to its session. A session may have at most `SESSION_INBOX` without a final reply."""
+
+    def submit(self, requests: Sequence[SessionRequest]) -> None:
+        """Hand any requests to their sessions, in order. A request over a limit gets an error reply."""
+
+    def take(self) -> StatementReply:
+        """Take the first of the `waiting` replies."""
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
         """Take the waiting signals, in order."""
 
-    def submit(self, requests: Sequence[SessionRequest]) -> None:
-        """Hand requests to their sessions, in order. Never waits: a request over a limit gets an error reply."""
-
-    async def replies(self) -> list[StatementReply]:
-        """Wait for a reply, then take all waiting ones, in order.
-
-        The result is empty if the connection is closed.
-        """
-
     def close(self) -> None:
         """The client has gone: close its sessions and cancel their statements. May be called twice."""
+
+
+class ClientConnection(SessionConnection, Protocol):
+    """A connection at a node, which carries any number of sessions."""
+
+    def take_all(self) -> list[StatementReply]:
+        """Take all waiting replies. Unless `on_signal` is set, the signals come first; see `Signal.replies`."""
+
+    async def replies(self) -> list[StatementReply]:
+        """Like `take_all`, but wait for one. The result is empty if the connection is closed."""
 
 
 class Places(Protocol):
@@ -126,25 +122,18 @@ class WorkerPort(Places, Protocol):
 class SessionSource(Protocol):
     """Where a client of PostgreSQL's protocol gets its session: at a node, or through a proxy."""
 
-    def connect(self, user: str) -> ClientConnection:
-        """Open the connection of an authenticated user."""
-
-    async def is_superuser(self, role: str) -> bool:
-        """Whether the session's current role, which has this name, is a superuser."""
-
-
-class Submitter(Protocol):
-    """Takes the statements of many connections at once."""
-
     @property
     def dispatcher(self) -> Dispatcher:
         """Whoever submits in a block of this dispatcher needs no task switch for it."""
 
-    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
-        """Like `ClientConnection.submit`, for one statement of each of many connections."""
+    def connect(self, user: str) -> SessionConnection:
+        """Open the connection of an authenticated user."""
+
+    def is_superuser(self, role: str) -> bool:
+        """Whether the session's current role, which has this name, is a superuser."""
 
 
-class SessionPort(SessionSource, Submitter, Protocol):
+class SessionPort(SessionSource, Protocol):
     """Accepts clients; implemented by `actors.shared.entrance`."""
 
     @property

@@ -12,7 +12,7 @@ Invariants:
 
 from __future__ import annotations
 
-from collections.abc import Callable, Collection, Mapping, Sequence
+from collections.abc import Callable, Collection, Mapping, Sequence, Sized
 from contextlib import suppress
 from typing import Final, Protocol, assert_never
 
@@ -21,7 +21,6 @@ import trio
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.logins import Caller, Login, Logins
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.ports import Diversion
 from mynode.actors.plumbing.workers import (
     Branches,
 )
@@ -107,7 +106,7 @@ class Lobby(Protocol):
         """Hand statements to rpc_front, unless too many wait."""
 
     def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
-        """See `FrontConnection`'s `route`."""
+        """See `Router`."""
 
     def closed(self, connection: Connection) -> None:
         """End the connection's sessions."""
@@ -119,15 +118,13 @@ class Lobby(Protocol):
 class Guest:
     """One session of a relay. Implements `Connection`. `first` is the number of the request that has brought it."""
 
-    diversion: Diversion | None = None
-
     def __init__(self, relay: Relay, ticket: Ticket, first: int, host: str, names: MirroredNames | None) -> None:
         self.first = first
         self.id, self.user, self.pid = ticket.session, ticket.user, ticket.pid
         self.user_id: int | None = ticket.user_id
         self.client = ClientState(host, names=names, ticket=ticket if relay.roams else None, on_end=self.dismiss)
         self.client.is_postgres = names is not None
-        self.overflow = relay.overflow
+        self.overflow: Sized = relay.overflow
         self.names = names
         self.is_open = True
         self.credits: trio.Semaphore | None = None

@@ -94,7 +94,7 @@ class StateAccess:
         self._workers = workers
         self._raft = raft
         self._locks = locks
-        self._newest = newest
+        self.newest = newest
         self._published = published
         self._clock = clock
         self._state_machine = state_machine
@@ -112,7 +112,7 @@ class StateAccess:
     @property
     def newest_view(self) -> ReadView:
         """The newest view of this node, without waiting."""
-        return self._newest.value
+        return self.newest.value
 
     def is_newest_fresh(self) -> bool:
         """Whether `newest_view` is a fresh view for all requests that have arrived by now, without a message to raft.
@@ -120,14 +120,14 @@ class StateAccess:
         A leader knows that if it is the only voter, or has a lease.
         """
         standing = self._published.standing
-        if (until_ms := standing.fresh_until_ms) == -inf or self._newest.value.version < standing.commit:
+        if (until_ms := standing.fresh_until_ms) == -inf or self.newest.value.version < standing.commit:
             return False
         return 1_000 * self._clock() < until_ms
 
     def has_newest_rights(self) -> bool:
         """Whether `newest_view` has every change of rights that has been acknowledged by now."""
         is_leased = self._clock() < self._rights_until_s
-        return (is_leased and self._newest.value.version >= self.newest_catalog) or self.is_newest_fresh()
+        return (is_leased and self.newest.value.version >= self.newest_catalog) or self.is_newest_fresh()
 
     def next_lease(self) -> float:
         """Call this before asking for a fresh view, and pass the result to `renew_lease` when it has come."""
@@ -139,7 +139,7 @@ class StateAccess:
 
     async def open_view(self, at_least: Version) -> ReadView:
         """The newest view of this node, once it has applied `at_least`."""
-        if (view := self._newest.at_least(at_least)) is not None:
+        if (view := self.newest.at_least(at_least)) is not None:
             return view
         self.hurry()
         local: Reply[ReadView] = Reply()
@@ -167,12 +167,12 @@ class StateAccess:
             await trio.lowlevel.cancel_shielded_checkpoint()
         return await fresh.wait()
 
-    def ask_fresh_view(self, reply: Reply[ReadView], guess: Reply[ReadView] | None = None) -> None:
-        """Like `open_fresh_view`, but the caller waits for the reply. For `guess`, see `ReadAsk`."""
+    def ask_fresh_view(self, reply: Reply[ReadView]) -> None:
+        """Like `open_fresh_view`, but the caller waits for the reply."""
         if self.is_newest_fresh():
-            reply.answer(self._newest.value)
+            reply.answer(self.newest.value)
         else:
-            self._ask_raft(ReadAsk(reply, guess))
+            self._ask_raft(ReadAsk(reply))
 
     def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:
         """Carry out this effect. A release of its locks withdraws the request."""
@@ -223,7 +223,7 @@ class StateAccess:
 
     def _fitted(self, fold: FoldCommand) -> FoldCommand:
         """A smaller step, if room is short."""
-        leaves, tree = self._space.step_leaves(), self._newest.value.tree
+        leaves, tree = self._space.step_leaves(), self.newest.value.tree
         return next_fold(tree, leaves) if leaves and isinstance(tree, OverlaidTree) else fold
 
     def _demand(self, command: Command, payload: bytes) -> Demand | None:
@@ -242,7 +242,7 @@ class StateAccess:
     async def _propose(
         self, payload: bytes, outcome: Reply[Outcome | TurnedAway], deadline: float, trace: ProposalId | None
     ) -> Outcome | TurnedAway:
-        began, applied = trio.current_time(), self._newest.value.version
+        began, applied = trio.current_time(), self.newest.value.version
         id_ = trace or self._proposal_ids.next()
         self._ask_raft(ProposeAsk(id_, payload, outcome, 1))
         self._alarms.set(outcome.interrupt, deadline)
@@ -254,7 +254,7 @@ class StateAccess:
                 await outcome.arrived(shield=True)
         self.commits.add(trio.current_time() - began)
         answer = outcome.take()
-        if is_forgotten(answer) and horizon(self._newest.value.tree) > applied:  # A snapshot may hide an earlier copy.
+        if is_forgotten(answer) and horizon(self.newest.value.tree) > applied:  # A snapshot may hide an earlier copy.
             raise OutcomeUnknownError("the write may have been applied, but its outcome has been forgotten since")
         return answer
 

@@ -1,4 +1,4 @@
-"""Deadlines for work that has no task of its own, and so no cancel scope: statements in a batch, and idle sessions.
+"""Deadlines for work that has no task of its own, and so no cancel scope: waiting statements, and idle sessions.
 
 Hardly any deadline passes. So one timer waits for the earliest, and is not told when an alarm is cleared:
 

@@ -10,7 +10,6 @@ import trio
 from mynode.actors.plumbing.cluster_client import ClusterClient
 from mynode.actors.plumbing.connection import Connection, FrontConnection
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.ports import ClientConnection
 from mynode.actors.plumbing.published import Published, PublishedRaft
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import StateAccess
@@ -28,7 +27,6 @@ from mynode.actors.protocol import (
 )
 from mynode.base.errors import MyNodeError, NoQuorumError, ShuttingDownError
 from mynode.base.ids import NodeId, SessionId
-from mynode.base.invariant import invariant
 from mynode.mvcc.cluster_identity import ClusterIdentity, identity_of
 from mynode.mvcc.view import ReadView
 from mynode.relation.roles import SUPERUSER, Roles, id_of
@@ -83,6 +81,8 @@ class Entrance:
         """Those who want to hear of changes of the members."""
         self._controls: dict[Connection, list[SessionRequest]] = {}
         """The list in each connection's last `GatheredControls`."""
+        self._gathered: list[tuple[Connection, StatementRequest]] = []
+        """The list in the last message of `submit_one`."""
         self._is_closed = False
 
     async def run(self) -> None:
@@ -104,7 +104,7 @@ class Entrance:
         """See `Lobby`."""
         return self._roles_in(self._access.newest_view)
 
-    async def is_superuser(self, role: str) -> bool:
+    def is_superuser(self, role: str) -> bool:
         """See `SessionSource`."""
         found = self.known_roles().get(role)
         return found is not None and found.is_superuser
@@ -149,7 +149,7 @@ class Entrance:
             NoQuorumError: the node is still joining the cluster, and may be far behind.
         """
         self.check_open()
-        connection = FrontConnection(self.submit, self.closed, user)
+        connection = FrontConnection(self, user)
         if user != SUPERUSER:
             connection.user_id = id_of(self.known_roles(), user)
         return connection
@@ -166,7 +166,7 @@ class Entrance:
 
     def offer(self, statements: Sequence[tuple[Connection, StatementRequest]]) -> bool:
         """See `Lobby`."""
-        return self._front.offer(SubmitEach(statements))
+        return self._front.offer(SubmitEach(list(statements)))
 
     def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         """Returns the requests if the inbox is full. Those to cancel or close still arrive; no client repeats them."""
@@ -178,13 +178,12 @@ class Entrance:
             gathered += controls[: FRONT_REQUESTS - len(gathered)]
         return requests
 
-    def submit_each(self, statements: Sequence[tuple[ClientConnection, StatementRequest]]) -> None:
-        """See `SessionPort.submit_each`. The connections bound the number of such messages."""
-        ours = [(connection, request) for connection, request in statements if isinstance(connection, FrontConnection)]
-        invariant(len(ours) == len(statements), "all connections come from `connect`")
-        if not self._front.post(SubmitEach(ours)):
-            for connection, request in ours:
-                connection.refuse(request, ShuttingDownError.of_node())
+    def submit_one(self, connection: Connection, request: StatementRequest) -> None:
+        """See `Router`. Statements share a message until rpc_front takes it, so there is always room for them."""
+        if self._gathered or self._front.post(SubmitEach(self._gathered)):
+            self._gathered.append((connection, request))
+        else:
+            connection.refuse(request, ShuttingDownError.of_node())
 
     async def cancel_elsewhere(self, pid: int, secret: int) -> None:
         """See `SessionPort.cancel_elsewhere`."""

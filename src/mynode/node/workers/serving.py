@@ -28,7 +28,6 @@ from mynode.node.surroundings import Surroundings
 from mynode.node.workers.link import SocketWire
 from mynode.node.workers.worker import Berth, Worker, receive_hello, telling_of_damage
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 
 
 async def serve_as_worker(
@@ -72,17 +71,15 @@ async def _serve(
         token=token,
         has_keyring=config.keyring_dir is not None,
     )
-    switchboard = Switchboard(worker.sql.entrance)
     async with trio.open_nursery() as nursery:
-        nursery.start_soon(switchboard.run)
         nursery.start_soon(adapt_caches, worker.sql.caches)
         nursery.start_soon(keep_account, account, worker.sql.caches, worker.sql.scheduler)
-        nursery.start_soon(_accept, clients, _port(config, worker, switchboard), nursery)
+        nursery.start_soon(_accept, clients, _port(config, worker), nursery)
         await worker.run()
         nursery.cancel_scope.cancel()
 
 
-def _port(config: NodeConfig, worker: Worker, switchboard: Switchboard) -> Port:
+def _port(config: NodeConfig, worker: Worker) -> Port:
     """The core renews a keyring's files. Like all certificates, they are read again when they change."""
     if config.keyring_dir is None:
         certificates = find_certificates(config)
@@ -96,7 +93,6 @@ def _port(config: NodeConfig, worker: Worker, switchboard: Switchboard) -> Port:
         certificates=certificates,
         allows_plain=allows_plain,
         logins=worker.logins,
-        switchboard=switchboard,
     )
     postgres.places, worker.stop_serving = worker, postgres.stop
     return Port(None, postgres, lambda _: unreachable("the core serves HTTP"), certificates, allows_plain=allows_plain)

@@ -6,7 +6,7 @@ from collections.abc import Awaitable, Callable, Iterator
 from functools import partial
 from typing import Final, NamedTuple, Protocol
 
-from mynode.base.pausing import NodeRequest, wait_for
+from mynode.base.pausing import NodeRequest, in_place, wait_for
 from mynode.base.sql_errors import FeatureNotSupportedError, InsufficientPrivilegeError, PrerequisiteStateError
 from mynode.mvcc.journal import ChangeReader, Commit
 from mynode.mvcc.keyspace import DatabaseId
@@ -73,6 +73,10 @@ class GetSlots(NodeRequest):
     """Result: the node's `Slots`."""
 
 
+class Announcement(NodeRequest):
+    """Comes before an effect that no rollback undoes. Result: the steps that the session must run first, or None."""
+
+
 class Await(NodeRequest):
     """Waits for a call of one of their methods. Result: what it returns."""
 
@@ -87,6 +91,8 @@ def node_slots() -> Slots:
 
 def awaited[**P, T](method: Callable[P, Awaitable[T]], *arguments: P.args, **options: P.kwargs) -> T:
     """The result of one of their methods. Raises its errors, and those of `wait_for`."""
+    if (steps := wait_for(Announcement())) is not None:
+        in_place(steps)
     result: T = wait_for(Await(partial(method, *arguments, **options)))
     return result
 

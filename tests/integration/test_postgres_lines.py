@@ -1,8 +1,7 @@
-"""Rounds, with and without the switchboard, get the same bytes as requests that are read one by one."""
+"""A client gets the same bytes on each kind of line: a socket, TLS, and a stream without a socket."""
 
 from __future__ import annotations
 
-import os
 import socket
 import ssl
 from collections.abc import AsyncIterator
@@ -14,16 +13,15 @@ from unittest.mock import Mock, create_autospec
 
 import pytest
 import trio
-from trio.testing import wait_all_tasks_blocked
+from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 
-from mynode.actors.plumbing.batch_runner import BatchRunner
+from mynode.actors.sql_session import StatementRunner
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.security.certificates import Certificates
 from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.embedded import open_embedded
-from mynode.postgres.rounds import Rounds
+from mynode.loop.driver import Driver
 from mynode.postgres.server import PostgresServer
-from mynode.postgres.switchboard import Switchboard
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, run, told
 
 READY = b"Z\0\0\0\5"
@@ -210,33 +208,29 @@ EXCHANGES = [
 
 @asynccontextmanager
 async def connected(
-    directory: Path, *, lends: bool, tls: bool = False, buffer_bytes: int = 4_096, **options: int
+    directory: Path, *, has_socket: bool = True, tls: bool = False, buffer_bytes: int = 4_096, **options: int
 ) -> AsyncIterator[tuple[PostgresServer, trio.abc.Stream]]:
     certs = directory / "certs"
     create_ca(certs)
     create_node(certs, 1, ["localhost"], 1)
     certificates = Certificates(certs / "ca.crt", certs / "node-1.crt", certs / "node-1.key")
     async with open_embedded(directory / "data") as transport, trio.open_nursery() as nursery:
-        switchboard = Switchboard(transport.sessions)
-        nursery.start_soon(switchboard.run)
-        server = PostgresServer(
-            transport.sessions,
-            Random(1),
-            certificates=certificates,
-            switchboard=switchboard if lends else None,
-            **options,
-        )
-        with socket.create_server(("127.0.0.1", 0)) as listener:
-            client = await trio.open_tcp_stream(*listener.getsockname())
-            accepted = trio.socket.from_stdlib_socket(listener.accept()[0])
-        accepted.setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, buffer_bytes)
-        nursery.start_soon(server.serve, trio.SocketStream(accepted))
+        server = PostgresServer(transport.sessions, Random(1), certificates=certificates, **options)
+        client, its = socket_pair(buffer_bytes) if has_socket else memory_stream_pair()
+        nursery.start_soon(server.serve, its)
         async with client:
             with trio.fail_after(60):
                 stream = await encrypted(client, certs / "ca.crt") if tls else client
                 await answer(stream, START)
                 yield server, stream
         nursery.cancel_scope.cancel()
+
+
+def socket_pair(buffer_bytes: int) -> tuple[trio.SocketStream, ...]:
+    with socket.create_server(("127.0.0.1", 0)) as listener:
+        pair = socket.create_connection(listener.getsockname()), listener.accept()[0]
+    pair[1].setsockopt(socket.SOL_SOCKET, socket.SO_SNDBUF, buffer_bytes)
+    return tuple(trio.SocketStream(trio.socket.from_stdlib_socket(each)) for each in pair)
 
 
 async def encrypted(client: trio.SocketStream, ca: Path) -> trio.SSLStream:
@@ -255,39 +249,28 @@ async def answer(client: trio.abc.Stream, data: bytes) -> bytes:
     return received
 
 
-async def answers(directory: Path, *, lends: bool, tls: bool = False) -> list[bytes]:
-    async with connected(directory, lends=lends, tls=tls) as (_, client):
+async def answers(directory: Path, **options: bool) -> list[bytes]:
+    async with connected(directory, **options) as (_, client):
         return [await answer(client, data) for data in EXCHANGES]
 
 
-async def test_rounds_are_answered_like_single_requests(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    sent, write = [], Switchboard._write
-
-    def noted(switchboard, line, reply):
-        write(switchboard, line, reply)
-        sent.append(not line.is_running)
-
-    monkeypatch.setattr(Switchboard, "_write", noted)
-    lent, kept = await answers(tmp_path / "lent", lends=True), await answers(tmp_path / "kept", lends=False)
-    assert min(sent.count(True), sent.count(False)) > 5
-    sent.clear()
-    assert await answers(tmp_path / "encrypted", lends=True, tls=True) == lent
-    assert min(sent.count(True), sent.count(False)) > 5
-    monkeypatch.setattr(Rounds, "request", lambda *_: None)
-    assert lent == kept == await answers(tmp_path / "single", lends=False)
+async def test_all_lines_carry_the_same_answers(tmp_path: Path) -> None:
+    expected = await answers(tmp_path / "socket")
+    assert await answers(tmp_path / "encrypted", tls=True) == expected
+    assert await answers(tmp_path / "stream", has_socket=False) == expected
 
 
 @pytest.mark.parametrize("tls", [False, True])
 async def test_a_client_that_reads_slowly_gets_its_whole_result(tmp_path: Path, tls: bool) -> None:
-    async with connected(tmp_path, lends=True, tls=tls) as (_, client):
+    async with connected(tmp_path, tls=tls) as (_, client):
         await answer(client, query("SELECT 1"))
         assert (await answer(client, query("SELECT repeat('x', 300000)"))).count(b"x") == 300_000
         assert b"SELECT 1" in await answer(client, query("SELECT 1"))
 
 
 @pytest.mark.parametrize("tls", [False, True])
-async def test_a_stopping_node_answers_the_running_round_first(tmp_path: Path, tls: bool) -> None:
-    async with connected(tmp_path, lends=True, tls=tls) as (server, client):
+async def test_a_stopping_node_answers_the_running_statement_first(tmp_path: Path, tls: bool) -> None:
+    async with connected(tmp_path, tls=tls) as (server, client):
         await answer(client, query("SELECT 1"))
         await client.send_all(query("SELECT pg_sleep(0.05), 'last'"))
         await wait_all_tasks_blocked()
@@ -296,30 +279,27 @@ async def test_a_stopping_node_answers_the_running_round_first(tmp_path: Path, t
         assert received.index(b"last") < received.index(READY) < received.index(b"57P01")
 
 
-async def test_a_reply_that_the_socket_takes_in_part_arrives_whole(tmp_path: Path, monkeypatch) -> None:
-    async with connected(tmp_path, lends=True, tls=True) as (_, client):
-        expected, write = await answer(client, query("SELECT 'whole'")), os.write
-        monkeypatch.setattr(
-            "mynode.postgres.client_stream.os", Mock(read=os.read, write=lambda to, b: write(to, b[:9]))
-        )
+async def test_a_reply_that_the_socket_takes_in_part_arrives_whole(tmp_path: Path) -> None:
+    async with connected(tmp_path, tls=True) as (server, client):
+        expected, (exchange,) = await answer(client, query("SELECT 'whole'")), server._exchanges
+        send = exchange.line._send
+        exchange.line._send = lambda data: send(data[:9])
         for _ in range(3):
             assert await answer(client, query("SELECT 'whole'")) == expected
 
 
-async def test_a_connection_has_rounds_again_when_it_no_longer_listens(tmp_path: Path, monkeypatch) -> None:
-    async with connected(tmp_path, lends=True) as (_, client):
+async def test_a_connection_hears_nothing_when_it_no_longer_listens(tmp_path: Path) -> None:
+    async with connected(tmp_path) as (_, client):
         for _ in range(2):
             await answer(client, query("LISTEN a"))
             assert b"heard" in await answer(client, query("NOTIFY a, 'heard'"))
             await answer(client, query("UNLISTEN *"))
-            with monkeypatch.context() as patch:
-                patch.delattr("mynode.postgres.connection.PostgresConnection._query")
-                assert b"heard" not in await answer(client, query("NOTIFY a, 'heard'"))
-                assert b"SELECT 1" in await answer(client, query("SELECT 1"))
+            assert b"heard" not in await answer(client, query("NOTIFY a, 'heard'"))
+            assert b"SELECT 1" in await answer(client, query("SELECT 1"))
 
 
-async def test_statements_from_rounds_count_as_kept_memory(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True, max_kept_bytes=200_000) as (_, client):
+async def test_prepared_statements_count_as_kept_memory(tmp_path: Path) -> None:
+    async with connected(tmp_path, max_kept_bytes=200_000) as (_, client):
         for _ in range(300):
             await answer(client, prepared("SELECT 1", "s1"))
             await answer(client, closed("s1"))
@@ -331,7 +311,7 @@ async def test_statements_from_rounds_count_as_kept_memory(tmp_path: Path) -> No
 
 
 async def test_a_record_of_tls_can_arrive_in_pieces(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+    async with connected(tmp_path, tls=True) as (_, client):
         expected, plain = await answer(client, query("SELECT 1")), client.transport_stream
 
         async def send_bytewise(data: bytes) -> None:
@@ -345,7 +325,7 @@ async def test_a_record_of_tls_can_arrive_in_pieces(tmp_path: Path) -> None:
 
 
 async def test_unencrypted_bytes_end_an_encrypted_connection(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+    async with connected(tmp_path, tls=True) as (_, client):
         await answer(client, query("SELECT 1"))
         await wait_all_tasks_blocked()
         await client.transport_stream.send_all(query("SELECT 'injected'"))
@@ -356,7 +336,7 @@ async def test_unencrypted_bytes_end_an_encrypted_connection(tmp_path: Path) -> 
 
 
 async def test_a_client_that_ends_tls_gets_the_same_goodbye(tmp_path: Path) -> None:
-    async with connected(tmp_path, lends=True, tls=True) as (_, client):
+    async with connected(tmp_path, tls=True) as (_, client):
         await answer(client, query("SELECT 1"))
         plain, rest = await client.unwrap()
         assert rest + await plain.receive_some() == b""
@@ -373,9 +353,9 @@ async def test_a_client_that_ends_tls_gets_the_same_goodbye(tmp_path: Path) -> N
     ],
 )
 async def test_a_row_limit_works_as_in_postgresql(tmp_path: Path, begin, max_rows, expected, rest) -> None:
-    async with connected(tmp_path, lends=True) as (_, client):
+    async with connected(tmp_path) as (_, client):
         await answer(client, query(begin))
-        for _ in range(3):  # The first run is alone, and opens a cursor in a transaction.
+        for _ in range(3):
             replies = await answer(client, limited("SELECT generate_series(1, 2)", max_rows))
             assert list(told(replies))[1:-1] == expected
             if begin == "BEGIN":
@@ -404,22 +384,22 @@ async def test_what_drivers_send_needs_no_task(tmp_path: Path, monkeypatch: pyte
         query("BEGIN; SELECT set_config('role', 'mynode', true); SELECT v FROM t WHERE id = 1; COMMIT"),  # PostgREST
         unnamed("SELECT v FROM t WHERE id = $1", "1") * 3,  # postgres.js, when all its connections are busy
     ]
-    async with connected(tmp_path, lends=True) as (_, client):
+    async with connected(tmp_path) as (_, client):
         await answer(client, query("CREATE TABLE t (id int PRIMARY KEY, v text); INSERT INTO t VALUES (1, 'a')"))
         for _ in range(2):
             expected = [await answer(client, data) for data in transaction]
         assert b"UPDATE 1" in expected[3]
-        monkeypatch.setattr(Switchboard, "_give_back", give_back := create_autospec(Switchboard._give_back))
-        monkeypatch.setattr(BatchRunner, "_hand_over", hand_over := create_autospec(BatchRunner._hand_over))
+        monkeypatch.setattr(Driver, "hand_over", hand_over := create_autospec(Driver.hand_over))
+        monkeypatch.setattr(StatementRunner, "_follow", follow := create_autospec(StatementRunner._follow))
         assert [await answer(client, data) for data in transaction] == expected
         monkeypatch.undo()
-        assert (give_back.call_count, hand_over.call_count) == (0, 0)
+        assert (hand_over.call_count, follow.call_count) == (0, 0)
 
 
-@pytest.mark.parametrize("earlier_rounds", [0, 2])
-async def test_tls_can_end_together_with_a_request(tmp_path: Path, earlier_rounds: int) -> None:
-    async with connected(tmp_path, lends=True, tls=True) as (_, client):
-        for _ in range(earlier_rounds):
+@pytest.mark.parametrize("earlier_queries", [0, 2])
+async def test_tls_can_end_together_with_a_request(tmp_path: Path, earlier_queries: int) -> None:
+    async with connected(tmp_path, tls=True) as (_, client):
+        for _ in range(earlier_queries):
             await answer(client, query("SELECT 1"))
         client._ssl_object.write(query("SELECT 'last'"))
         with suppress(ssl.SSLWantReadError):
@@ -443,10 +423,10 @@ async def test_a_long_reply_is_encrypted_in_portions(tmp_path: Path, monkeypatch
             buffered.append(self._real.pending)
             return self._real.read()
 
-    async with connected(tmp_path, lends=True, tls=True) as (server, client):
+    async with connected(tmp_path, tls=True) as (server, client):
         await answer(client, query("SELECT 1"))
         (exchange,) = server._exchanges
-        tls = exchange.socket._tls
+        tls = exchange.line.tls
         monkeypatch.setattr(tls, "_outgoing", Buffer(tls._outgoing))
         assert (await answer(client, query("SELECT repeat('x', 300000)"))).count(b"x") == 300_000
     assert max(buffered) < 70_000

@@ -1,4 +1,4 @@
-"""Queries that run while their fresh view is on its way answer only what that view would have. In virtual time."""
+"""Queries that arrive together share one request for a fresh view, and run only on that view. In virtual time."""
 
 from __future__ import annotations
 
@@ -8,7 +8,7 @@ import pytest
 import trio
 
 from mynode.session.api import CancelRequest
-from mynode.session.queries import Query
+from mynode.session.runner import Runner
 from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 
@@ -20,9 +20,9 @@ anywhere = pytest.mark.parametrize("opening", [COUNT, IN_A_TRANSACTION])
 
 @pytest.fixture
 def runs(monkeypatch):
-    """When each run of a pure query has begun."""
-    times, run = [], Query.run
-    monkeypatch.setattr(Query, "run", lambda *arguments: times.append(trio.current_time()) or run(*arguments))
+    """When each run of a query has begun."""
+    times, run = [], Runner.stream
+    monkeypatch.setattr(Runner, "stream", lambda *arguments: times.append(trio.current_time()) or run(*arguments))
     return times
 
 
@@ -39,14 +39,14 @@ def ask(crowd, sql=COUNT):
 
 
 @anywhere
-async def test_queries_run_once_and_before_their_view_is_confirmed(opening, runs, autojump_clock):
+async def test_queries_run_once_and_share_a_round_trip(opening, runs, autojump_clock):
     async with crowd_on(3) as crowd:
         await settle(crowd, opening, runs)
         asked = trio.current_time()
         ask(crowd)
         assert await crowd.answers(3) == [[(0,)]] * 3
-        assert runs == [asked] * 3
-        assert trio.current_time() > asked
+        assert runs == [trio.current_time()] * 3
+        assert asked < trio.current_time() < asked + 4 * LATENCY_S
 
 
 @anywhere
@@ -54,14 +54,14 @@ async def test_queries_run_once_and_before_their_view_is_confirmed(opening, runs
     ("change", "sql", "rows"),
     [("INSERT INTO t VALUES (1)", COUNT, [(1,)]), ("CREATE TABLE u (id INTEGER)", "SELECT * FROM u", [])],
 )
-async def test_an_answer_from_an_outdated_view_is_dropped(opening, change, sql, rows, runs, autojump_clock):
+async def test_no_answer_comes_from_an_outdated_view(opening, change, sql, rows, runs, autojump_clock):
     async with crowd_on(3) as crowd:
         await settle(crowd, opening, runs)
         crowd.isolate()
         await crowd.other.execute(change)
         ask(crowd, sql)
         await trio.sleep(LATENCY_S)
-        assert len(runs) == (3 if sql == COUNT else 0)
+        assert not runs
         crowd.cluster.network.heal()
         assert await crowd.answers(3) == [rows] * 3
 
@@ -88,7 +88,7 @@ async def test_a_node_that_is_cut_off_gives_no_answer(opening, runs, autojump_cl
         crowd.isolate()
         ask(crowd)
         await trio.sleep(LATENCY_S)
-        assert len(runs) == 3
+        assert not runs
         crowd.connection.submit([crowd.request(3, COUNT)])
         assert await crowd.answers(3) == ["57P03"] * 4  # The one that was held back waits no longer than the others.
         crowd.cluster.network.heal()
@@ -133,7 +133,7 @@ async def test_a_query_with_an_effect_runs_only_on_its_fresh_view(opening, runs,
         await trio.sleep(LATENCY_S)
         crowd.cluster.network.heal()
         assert await crowd.answers(3) == [[("x1",)]] * 3
-        assert not runs
+        assert len(runs) == 3
         assert await crowd.both("SHOW a.b") == [[("x1",)]] * 2
 
 
@@ -158,7 +158,7 @@ async def test_queries_that_time_out_do_not_pile_up(sessions, runs, autojump_clo
             assert await crowd.run(requests) == ["57P03"] * sessions
         await trio.sleep(1)
         assert not crowd.node._raft._readers
-        assert not crowd.node._front._waits._readers
+        assert not crowd.node._front._waits.readers
         crowd.cluster.network.heal()
         assert await crowd.both(COUNT) == [[(0,)]] * 2
 
