@@ -197,7 +197,7 @@ def ask_mynode(session, sql):
         return Answer(answer.error.sqlstate, str(answer.error), [])
 
     def as_texts():
-        _, encoders = shape(answer.columns, ())
+        encoders = shape(answer.columns, ()).encoders
         return [
             [None if value is None else _text(encode(value)) for encode, value in zip(encoders, row, strict=True)]
             for row in answer.rows

@@ -9,7 +9,7 @@ need not wait is answered before that task goes on.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Mapping
 from math import inf
 from typing import Final, Protocol, assert_never
 
@@ -89,13 +89,11 @@ class RpcFrontActor:
     ) -> None:
         self._inbox, self._alarms = inbox, alarms
         self._runner, self._waits, self._locks = runner, runner.waits, locks
-        self._make_session = make_session
+        self._make_session, runner.front = make_session, self
         self._refusal = refusal
         self._sessions: dict[Connection, dict[SessionId, OpenSession]] = {}
         self._closing: dict[OpenSession, None] = {}
         """Those that have left `_sessions`, until they have ended."""
-        self._startable: list[OpenSession] = []
-        """Sessions that may have become able to begin a statement."""
         self._signals: set[tuple[Connection, SessionId, int | None]] = set()
         """The wake-ups, and the cancels with their statements, that were sent since the front took its messages."""
         self._count, self._sessions_beside = session_count, sessions_beside
@@ -126,24 +124,21 @@ class RpcFrontActor:
     def _turn(self, messages: list[FrontMessage]) -> Wait | None:
         """Run statements until all of them wait, or the event loop must serve the network."""
         runner, waits = self._runner, self._waits
-        self._signals.clear()
+        if self._signals:
+            self._signals.clear()
         for message in messages:
-            self._handle(message)
+            if type(message) is SubmitEach:
+                self._queue(message.statements)
+            else:
+                self._handle(message)
         while True:
-            if self._startable:
-                runner.begin(self._take_next())
             has_run_all = runner.run()
-            if runner.done:
-                self._startable += runner.done
-                runner.done.clear()
-            if not (has_run_all and self._startable):
-                runner.flush()
-                if not (has_run_all and waits.ready):
-                    break
-        runner.send_replies()
-        if (deadline := min(runner.deadline, waits.deadline)) < self._alarm:
-            self._alarm = deadline
-            self._alarms.set(self._ring, deadline)
+            runner.flush()
+            if not (has_run_all and waits.ready):
+                break
+        if runner.deadline < self._alarm or waits.deadline < self._alarm:
+            self._alarm = min(runner.deadline, waits.deadline)
+            self._alarms.set(self._ring, self._alarm)
         if self._ending and not self._count.value:
             self._confirm_end()
         if not has_run_all:
@@ -164,22 +159,18 @@ class RpcFrontActor:
 
     def _handle(self, message: FrontMessage) -> None:
         match message:
-            case SubmitEach():
-                for connection, statement in message.statements:
-                    self._queue(connection, statement)
-                message.statements.clear()
             case Forwarded():
                 self._waits.take(message)
             case BatchAnswers():
                 self._waits.answered(message)
-            case WakeUp():
+            case WakeUp() | SubmitEach():
                 pass
             case CarryJob():
                 self._waits.jobs.append((message, message.job))
             case Submit():
                 for request in message.requests:
                     if isinstance(request, StatementRequest):
-                        self._queue(message.connection, request)
+                        self._queue([(message.connection, request)])
                     else:
                         self._control(message.connection, request)
             case GatheredControls(connection, requests):
@@ -192,7 +183,7 @@ class RpcFrontActor:
                 for each in self._all_sessions():
                     if self._stopping:
                         self._close(each, ShuttingDownError.of_node())
-                    self._startable.append(each)
+                    self._runner.startable.append(each)
             case WakeSession(connection, session_id):
                 if (woken := self._sessions.get(connection, {}).get(session_id)) is not None:
                     self._wake(woken)
@@ -211,50 +202,50 @@ class RpcFrontActor:
             case _:
                 assert_never(message)
 
-    def _refuse(self, connection: Connection, request: StatementRequest, error: MyNodeError) -> None:
-        self._runner.send_replies()
-        connection.refuse(request, error)
-
     # --- sessions -----------------------------------------------------------------------------------------------------
 
-    def _queue(self, connection: Connection, request: StatementRequest) -> None:
-        session = self._sessions.get(connection, _NO_SESSIONS).get(request.session_id)
-        if self._stopping or (session is None and self._draining):
-            self._refuse(connection, request, ShuttingDownError.of_node())
-        elif session is not None and len(session.waiting) < SESSION_INBOX:
+    def _queue(self, statements: list[tuple[Connection, StatementRequest]]) -> None:
+        """Move the statements from the list to the queues of their sessions."""
+        startable = self._runner.startable
+        for connection, request in statements:
+            session = self._sessions.get(connection, _NO_SESSIONS).get(request.session_id)
+            if session is None or self._stopping or len(session.waiting) >= SESSION_INBOX:
+                if (refusal := self._why_not(session)) is not None:
+                    connection.refuse(request, refusal)
+                    continue
+                session = self._open(connection, request.session_id)
             session.waiting.append(request)
-            self._startable.append(session)
-        elif session is not None:
-            self._refuse(connection, request, _busy("the session has too many statements waiting"))
-        elif self._count.value + self._sessions_beside() >= MAX_SESSIONS:
-            self._refuse(connection, request, _busy(f"the node has {MAX_SESSIONS} open sessions"))
-        else:
-            self._open(connection, request.session_id)
-            self._queue(connection, request)
+            startable.append(session)
+        statements.clear()
 
-    def _take_next(self) -> Iterator[tuple[OpenSession, StatementRequest]]:
-        """The next statement of each idle session. A session that has none rests."""
-        startable, self._startable = self._startable, []
-        refusal = ShuttingDownError.of_node() if self._draining else self._refusal()
-        for session in startable:
-            if session.is_running or session.has_ended:
-                continue
-            if not session.waiting:
+    def _why_not(self, session: OpenSession | None) -> MyNodeError | None:
+        """None only if a new session can be opened."""
+        if self._stopping or (session is None and self._draining):
+            return ShuttingDownError.of_node()
+        if session is not None:
+            return _busy("the session has too many statements waiting")
+        is_full = self._count.value + self._sessions_beside() >= MAX_SESSIONS
+        return _busy(f"the node has {MAX_SESSIONS} open sessions") if is_full else None
+
+    def refusal(self) -> MyNodeError | None:
+        """See `Front`."""
+        return ShuttingDownError.of_node() if self._draining else self._refusal()
+
+    def admits(self, session: OpenSession, refusal: MyNodeError | None) -> bool:
+        """See `Front`. A session without a statement rests."""
+        if not session.waiting:
+            if not session.has_ended:
                 self._rest(session)
-                continue
-            request = session.waiting.popleft()
-            if (refusal is None and not request.runs_ahead) or not self._refuses(session, request, refusal):
-                yield session, request
-
-    def _refuses(self, session: OpenSession, request: StatementRequest, refusal: MyNodeError | None) -> bool:
+            return False
+        request = session.waiting[0]
         if refusal is None or session.is_in_transaction:
             if not request.runs_ahead or session.succeeded == request.sequence - 1:
-                return False
+                return True
             refusal = InFailedTransactionError("the statement before it failed")
-        self._refuse(session.connection, request, refusal)
-        self._startable.append(session)
+        session.connection.refuse(session.waiting.popleft(), refusal)
+        self._runner.startable.append(session)
         session.pipelined = 0
-        return True
+        return False
 
     def _control(self, connection: Connection, request: CancelRequest | CloseRequest) -> None:
         session = self._sessions.get(connection, _NO_SESSIONS).get(request.session_id)
@@ -272,7 +263,7 @@ class RpcFrontActor:
             case _:
                 assert_never(request)
 
-    def _open(self, connection: Connection, session_id: SessionId) -> None:
+    def _open(self, connection: Connection, session_id: SessionId) -> OpenSession:
         post, signals = self._inbox.post, self._signals
 
         def wake() -> None:
@@ -289,17 +280,18 @@ class RpcFrontActor:
         session.session.observed(lambda: trio.current_time() - session.activity.started, cancel)
         self._sessions.setdefault(connection, {})[session_id] = session
         self._count.value += 1
+        return session
 
     def _close(self, session: OpenSession, why: MyNodeError) -> None:
         """Refuse the session's waiting statements, and end it once its running statement has its reply."""
         while session.waiting:
-            self._refuse(session.connection, session.waiting.popleft(), why)
+            session.connection.refuse(session.waiting.popleft(), why)
         if self._sessions.get(session.connection, _NO_SESSIONS).get(session.id) is not session:
             self._closing[session] = None
         session.is_closed = True
         session.detach()
         self._runner.interrupt(session, Reason.STOP)
-        self._startable.append(session)
+        self._runner.startable.append(session)
 
     def _end(self, session: OpenSession) -> None:
         sessions = self._sessions.get(session.connection, {})
@@ -307,7 +299,6 @@ class RpcFrontActor:
             del sessions[session.id]
         self._closing.pop(session, None)
         session.has_ended = True
-        self._runner.send_replies()  # A relay sends nothing about a session after its end.
         self._alarms.clear(session.wake)
         self._count.value -= 1
         session.close()
@@ -317,7 +308,7 @@ class RpcFrontActor:
         session.alarm = inf
         if not session.is_running:
             session.release_idle(trio.current_time())
-            self._startable.append(session)
+            self._runner.startable.append(session)
 
     def _rest(self, session: OpenSession) -> None:
         """The session has no statement to run."""

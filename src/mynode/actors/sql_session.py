@@ -14,28 +14,26 @@ So nobody has to predict which statements are short, and a short one needs no ta
 
 from __future__ import annotations
 
-from collections import defaultdict
-from collections.abc import Awaitable, Callable, Iterable
+from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from math import inf
-from typing import Any, Final
+from typing import Any, Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.lock_service import FrontLocks
 from mynode.actors.plumbing.long_waits import LongWaits
 from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.open_session import OpenSession, Reason
+from mynode.actors.plumbing.open_session import NO_REQUEST, OpenSession, Reason
 from mynode.actors.plumbing.short_waits import ShortWaits
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import FrontMessage, WakeUp
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import InvariantViolation, MyNodeError, QueryMemoryError
-from mynode.base.invariant import without_message
+from mynode.base.invariant import unreachable, without_message
 from mynode.base.log import Log
-from mynode.base.pausing import End, GoOn, Pause
-from mynode.session.api import ErrorInfo, StatementReply, StatementRequest
+from mynode.base.pausing import TURN_S, End, GoOn, Pause, Stack, on_spare_stack
+from mynode.session.api import ErrorInfo, StatementReply
 from mynode.session.arrival import announce_effect
 from mynode.session.batch_messages import Returned
 from mynode.session.effects import Answer, CopyLimit, Emit, Limit, Lock, OpenFreshView, OpenView, RunInBatch
@@ -50,21 +48,33 @@ _WAITS: Final = object()
 _WAKE_UP: Final = WakeUp()
 
 
+class Front(Protocol):
+    """What the runner needs of rpc_front."""
+
+    def refusal(self) -> MyNodeError | None:
+        """Why no statement may begin outside a transaction."""
+
+    def admits(self, session: OpenSession, refusal: MyNodeError | None) -> bool:
+        """Whether the idle session has a statement that may begin. If not, this deals with the session."""
+
+
 class StatementRunner:
     """Runs the statements that rpc_front begins, in its turns and in the tasks of those that have waited there.
 
     Attributes:
         waits: has the statements that are ready, and those that share a request.
         nursery: for the tasks.
-        done: the sessions whose statements have ended, if the front has something to do for them.
+        front: decides about a session that cannot simply begin a statement.
+        startable: the sessions that may have become able to begin a statement, or have ended their last one.
         deadline: no waiting statement has an earlier one.
-        is_draining: whether sessions end as soon as they can, so that each gets into `done`.
+        is_draining: whether sessions end as soon as they can, so that each gets into `startable`.
 
     Invariants: a statement gets exactly one final reply, whatever happens. Between two steps it is in one place: in
     `waits`, with its task, or in `_answered`. Only its own steps can pause.
     """
 
     nursery: trio.Nursery
+    front: Front
 
     def __init__(
         self,
@@ -78,86 +88,102 @@ class StatementRunner:
         statistics: Statistics,
     ) -> None:
         self.waits, self._long_waits = waits, long_waits
-        self._front, self._access, self._locks, self._newest = front, access, locks, access.newest
+        self._inbox, self._access, self._locks, self._newest = front, access, locks, access.newest
         self._scheduler, self._is_busy, self._statistics = scheduler, scheduler.is_busy, statistics
         self._clock = trio.lowlevel.current_clock().current_time
         self._answered: list[tuple[OpenSession, StatementReply, bool]] = []
         """The statements that have their final reply, and whether that is still to be sent."""
-        self._replies: defaultdict[Connection, list[StatementReply]] = defaultdict(list)
-        self.done: list[OpenSession] = []
+        self._replies = 0
+        """How many were sent since the last `flush`."""
+        self.startable: list[OpenSession] = []
+        self._stepping: OpenSession | None = None
         self.deadline = inf
         self.is_draining = False
-        self._handlers: dict[type, Callable[[OpenSession, Any], Answer]] = {
-            OpenFreshView: self._open_fresh_view,
-            OpenView: self._open_view,
-            Lock: self._lock,
-            RunInBatch: self._run_in_batch,
-            Emit: self._emit,
-            Limit: _take_limit,
-            CopyLimit: self._take_copy_limit,
-            GoOn: _go_on,
-            Announcement: _announcement,
-            End: self._fail,
-        }
 
     # --- the loop -----------------------------------------------------------------------------------------------------
 
-    def begin(self, new: Iterable[tuple[OpenSession, StatementRequest]]) -> None:
-        """Make these statements ready. Their sessions are idle."""
-        now, version, waits = self._clock(), self._newest.value.version, self.waits
+    def run(self) -> bool:
+        """Run statements until all of them wait. False if the network must be served first."""
+        ready = self.waits.ready
+        while True:
+            if self.startable:
+                self._begin_all()
+            if ready and not self._is_busy() and (effect := on_spare_stack(self._step_all)) is not None:
+                session, self._stepping = self._stepping or unreachable("only a step yields an effect"), None
+                if (answer := self._interpret(session, effect)) is not _WAITS:
+                    ready.appendleft((session, answer))
+                continue
+            if self._answered:
+                self._end_all()
+            if ready or not self.startable:
+                return not ready
+
+    def _begin_all(self) -> None:
+        """Begin the next statement of each idle session."""
+        startable, self.startable, waits, refusal = self.startable, [], self.waits, self.front.refusal()
+        now, version = self._clock(), self._newest.value.version
         round_ = waits.confirmed if self._access.is_newest_fresh() else waits.round
         self._locks.refresh()
-        for session, request in new:
-            session.begin(request, now, version, round_)
-            waits.ready.append((session, None))
+        for session in startable:
+            if session.request is not NO_REQUEST:
+                continue
+            is_usual = refusal is None and session.waiting and not session.waiting[0].runs_ahead
+            if not (is_usual or self.front.admits(session, refusal)):
+                continue
+            if not (work := session.begin(now, version, round_)).is_brief:
+                waits.ready.append((session, None))
+            elif (answer := self._interpret(session, work.first_step())) is not _WAITS:
+                waits.ready.append((session, answer))
 
-    def run(self) -> bool:
-        """Advance the ready statements, and end those that are done. False if the network must be served first."""
-        ready, is_busy = self.waits.ready, self._is_busy
-        while ready and not is_busy():
-            self._advance(*ready.popleft())
-        if self._answered:
-            self._end_answered()
-        return not ready
-
-    def _advance(self, session: OpenSession, answer: Answer) -> None:
-        """Run the statement until it waits, or has its final reply."""
-        work, handlers = session.work, self._handlers
-        while answer is not _WAITS:
+    def _step_all(self, stack: Stack) -> None:
+        """Advance the ready statements, and go on with those that follow them in their sessions."""
+        ready, looks_at = self.waits.ready, stack.began
+        while ready:
+            session, answer = ready.popleft()
+            self._stepping = session
             if session.times_waits:
                 session.note_answer(answer, self._clock())
-            effect = session.activity.effect = work.advance(answer)
-            if session.times_waits:
-                session.note_effect(self._clock())
-            if session.locks.releases:
-                session.send_releases(self._locks.unlock)
-            if session.seat is not None and type(effect) is not Pause:
-                self._scheduler.leave(session.seat)
-            answer = handlers.get(type(effect), self._wait_long)(session, effect)
+            if (answer := self._interpret(session, session.work.step(stack, answer))) is not _WAITS:
+                ready.appendleft((session, answer))
+            elif not ready and self._answered:
+                self._end_all()
+                if self.startable:
+                    self._begin_all()
+            if ready and stack.began > looks_at + TURN_S / 4:
+                if self._is_busy():
+                    break
+                looks_at = stack.began
+        self._stepping = None
 
-    def _end_answered(self) -> None:
-        answered, self._answered, ended = self._answered, [], list[Ended]()
-        now = self._clock()
+    def _interpret(self, session: OpenSession, effect: object) -> Answer:
+        """Carry out the effect. Returns its answer, or `_WAITS`."""
+        session.activity.effect = effect
+        if session.times_waits:
+            session.note_effect(self._clock())
+        if session.locks.releases:
+            session.send_releases(self._locks.unlock)
+        if session.seat is not None and type(effect) is not Pause:
+            self._scheduler.leave(session.seat)
+        return _HANDLERS.get(type(effect), _WAIT_LONG)(self, session, effect)
+
+    def _end_all(self) -> None:
+        answered, self._answered, now = self._answered, [], self._clock()
+        ended: list[Ended] = []
         for session, reply, is_unsent in answered:
             if session.end(now, reply, ended) or self.is_draining:
-                self.done.append(session)
+                self.startable.append(session)
             if session.locks.releases:
                 session.send_releases(self._locks.unlock)
             if is_unsent:
-                self._replies[session.connection].append(reply)
+                session.connection.post(reply)
+        self._replies += len(answered)
         self._statistics.add(ended)
-
-    def send_replies(self) -> None:
-        """Call this before the front waits, or refuses a statement."""
-        for connection, replies in self._replies.items():
-            connection.post(replies)
-        self._replies.clear()
 
     def flush(self) -> None:
         """Send the requests of all that wait."""
-        self.waits.flush(len(self._replies))
-        if (is_unfinished := self.waits.wait_for_raft) or self._replies:
-            self._scheduler.note_short_work(self._clock(), is_unfinished=is_unfinished)
+        replies, self._replies = self._replies, 0
+        if (is_unfinished := self.waits.flush(replies)) or replies:
+            self._scheduler.note_short_work(self._clock(), is_unfinished)
 
     # --- effects ------------------------------------------------------------------------------------------------------
 
@@ -167,7 +193,7 @@ class StatementRunner:
         if effect.since_arrival and session.round <= self.waits.confirmed:
             return self._newest.value
         self.waits.readers.append(session)
-        return self._wait(session)
+        return self._wait(session) if session.has_deadline else _WAITS
 
     def _open_view(self, session: OpenSession, effect: OpenView) -> Answer:
         if (view := self._newest.value).version >= effect.at_least:
@@ -193,7 +219,7 @@ class StatementRunner:
         return self._wait(session)
 
     def _take_copy_limit(self, session: OpenSession, effect: CopyLimit) -> Answer:
-        session.spent_ms = effect.spent_ms
+        session.take_limit(effect.spent_ms)
         if self._clock() < session.deadline():
             return None
         session.interrupt(Reason.TIME)
@@ -204,7 +230,11 @@ class StatementRunner:
             return self._wait_long(session, effect)
         if (failure := session.work.finish()) is not None:
             log.error("internal error after a reply", exception=without_message(failure))
-        return self._reply(session, reply)
+        if session.connection.overflow:  # Its client has not read the earlier replies.
+            self.nursery.start_soon(self._put_final, session, reply)
+        else:
+            self._answered.append((session, reply, True))
+        return _WAITS
 
     def _fail(self, session: OpenSession, _: End) -> Answer:
         """The steps have ended without a final reply."""
@@ -216,19 +246,13 @@ class StatementRunner:
             log.error("internal error", sql=without_literals(request.sql), exception=without_message(error))
             error = InvariantViolation(f"internal error: {type(error).__name__}: {error}")
         info, status = ErrorInfo.of(error), session.session.transaction_status
-        return self._reply(session, StatementReply(session.id, request.sequence, 0, error=info, transaction=status))
-
-    def _reply(self, session: OpenSession, reply: StatementReply) -> Answer:
-        if session.connection.overflow:  # Its client has not read the earlier replies.
-            self.nursery.start_soon(self._put_final, session, reply)
-        else:
-            self._answered.append((session, reply, True))
-        return _WAITS
+        reply = StatementReply(session.id, request.sequence, 0, error=info, transaction=status)
+        return self._emit(session, Emit(reply))
 
     async def _put_final(self, session: OpenSession, reply: StatementReply) -> None:
         await session.connection.put(reply)
         self._answered.append((session, reply, False))
-        self._front.offer(_WAKE_UP)
+        self._inbox.offer(_WAKE_UP)
 
     # --- waiting ------------------------------------------------------------------------------------------------------
 
@@ -249,10 +273,13 @@ class StatementRunner:
         while (wait := session.long_wait) is not None:
             answers, session.long_wait, wait = [await _answer_of(wait)], None, None
             deadline = self.deadline
-            with self._front.dispatcher:
-                self._advance(session, answers.pop())
+            with self._inbox.dispatcher:
+                while answers[0] is not _WAITS:
+                    if session.times_waits:
+                        session.note_answer(answers[0], self._clock())
+                    answers.append(self._interpret(session, session.work.advance(answers.pop())))
                 if session.long_wait is None or self.deadline < deadline:
-                    self._front.offer(_WAKE_UP)
+                    self._inbox.offer(_WAKE_UP)
         session.has_task = False
 
     def look_at_deadlines(self, sessions: Iterable[OpenSession], now: float) -> None:
@@ -274,6 +301,21 @@ class StatementRunner:
                 self.waits.ready.append((session, Returned(is_unsure=True) if is_job else session.why_interrupted()))
 
 
+_HANDLERS: Final[Mapping[type, Callable[[StatementRunner, OpenSession, Any], Answer]]] = {
+    OpenFreshView: StatementRunner._open_fresh_view,
+    OpenView: StatementRunner._open_view,
+    Lock: StatementRunner._lock,
+    RunInBatch: StatementRunner._run_in_batch,
+    Emit: StatementRunner._emit,
+    Limit: lambda _, session, _effect: session.take_limit(),
+    CopyLimit: StatementRunner._take_copy_limit,
+    GoOn: lambda _, session, _effect: session.go_on(),
+    Announcement: lambda _, session, _effect: _announcement(session),
+    End: StatementRunner._fail,
+}
+_WAIT_LONG: Final = StatementRunner._wait_long
+
+
 async def _answer_of(wait: Callable[[], Awaitable[Answer]]) -> Answer:
     """An error is an answer too, which the step raises."""
     try:
@@ -284,14 +326,6 @@ async def _answer_of(wait: Callable[[], Awaitable[Answer]]) -> Answer:
         return error
 
 
-def _take_limit(session: OpenSession, _: Limit) -> None:
-    session.take_limit()
-
-
-def _go_on(session: OpenSession, _: GoOn) -> bool:
-    return session.go_on()
-
-
-def _announcement(session: OpenSession, _: Announcement) -> Answer:
+def _announcement(session: OpenSession) -> Answer:
     data = session.session.data
     return None if data.roaming is None else announce_effect(data, data.roaming)

@@ -54,7 +54,8 @@ class ClusterClock:
         self._readings: dict[NodeId, deque[tuple[float, float]]] = {}
         """For each peer, when its readings arrived by the monotonic clock, and how far they were ahead of that."""
         self.since_epoch_s: float | None = None
-        self._is_right = True
+        self._most_s = MAX_CLOCK_ERROR_S
+        """A clock that was wrong must come closer before it counts as right, or the time would flip at the bound."""
 
     def heard(self, peer: NodeId, time_ms: int) -> None:
         """The peer has sent the time of its clock, in ms since 1970."""
@@ -89,10 +90,11 @@ class ClusterClock:
         if self.since_epoch_s is None:
             return shown
         time_s = self._monotonic() + self.since_epoch_s
-        # A clock that was wrong must come closer before it counts as right, or the time would flip at the bound.
-        most_s = MAX_CLOCK_ERROR_S if self._is_right else MAX_CLOCK_ERROR_S / 2
-        self._is_right = abs(shown.timestamp() - time_s) <= most_s
-        return shown if self._is_right else datetime.fromtimestamp(time_s, UTC)
+        if abs(shown.timestamp() - time_s) <= self._most_s:
+            self._most_s = MAX_CLOCK_ERROR_S
+            return shown
+        self._most_s = MAX_CLOCK_ERROR_S / 2
+        return datetime.fromtimestamp(time_s, UTC)
 
     def now_ms(self) -> int:
         """`now` in ms since 1970, at least 1."""
@@ -106,4 +108,4 @@ class ClusterClock:
     def error_ms(self) -> int:
         """How far this machine's clock is ahead of the cluster's time, negative if behind; 0 if it counts as right."""
         time_s = self.now().timestamp()
-        return 0 if self._is_right else round(1000 * (self._now().timestamp() - time_s))
+        return 0 if self._most_s == MAX_CLOCK_ERROR_S else round(1000 * (self._now().timestamp() - time_s))

@@ -3,12 +3,12 @@
 Code with a long loop only calls `pause_if_due()` in it. Most calls return at once. When the work has used its turn of a
 few milliseconds, the call first lets other tasks run; it raises an error if the statement was cancelled meanwhile.
 
-    actor ── drives ──► Work.advance ── a turn ──► greenlet: steps.send(…) ─► … ─► pause_if_due()
-      ▲                      │ yields Pause                                              │
-      └─ runs other tasks ◄──┴──────────── switches back, and the stack stays as it is ◄─┘
+    actor ─► on_spare_stack ─► Work.step ─► steps.send(…) ─► … ─► pause_if_due()
+      ▲                                                                │
+      └──── gets `Pause`, and runs other tasks. The work keeps the stack as it is ◄─┘
 
-A greenlet is a separate call stack in the same thread. Nothing runs in parallel, and other tasks can run only at calls
-of `pause_if_due` and `wait_for`. Work in a greenlet must never wait with Trio.
+A spare stack is a greenlet, in the same thread. Nothing runs in parallel, and other tasks can run only at calls
+of `pause_if_due` and `wait_for`. Work on such a stack must never wait with Trio.
 
 `wait_for` uses the same switch for any other effect. So a function such as `nextval` can wait for the node, although
 its callers are not generators.
@@ -22,6 +22,7 @@ from collections.abc import Callable, Collection, Generator, Iterable, Iterator,
 from contextlib import contextmanager
 from contextvars import Context
 from itertools import chain, count, islice
+from math import inf
 from time import perf_counter
 from types import NoneType
 from typing import Any, Final, Protocol
@@ -44,7 +45,7 @@ _QUICK_ITEMS: Final = 256
 _FREED_AT_ONCE: Final = 4_096
 """Freeing this many rows, or other objects, takes less than a millisecond."""
 _MOST_IDLE: Final = 256
-"""How many idle workers a thread keeps. Each paused statement needs one, and a new one maps memory for its stack."""
+"""How many spare stacks a thread keeps. Each paused statement needs one, and a new one maps memory."""
 
 
 class _Clock:
@@ -95,11 +96,16 @@ def pause_if_due() -> None:
 
 
 def _look_closer() -> None:
-    worker = getcurrent()
-    if isinstance(worker, _Worker):
-        worker.pause_if_due()
+    if (stack := _stack_of_step()) is not None:
+        stack.pause_if_due()
     else:
         _clock.due = _clock.now() + _clock.turn  # later turns end after this time, and the next calls are fast
+
+
+def _stack_of_step() -> Stack | None:
+    """The current stack, if a step of a `Work` runs on it."""
+    stack = getcurrent()
+    return stack if type(stack) is Stack and stack.work is not NO_WORK else None
 
 
 def prolong_turn() -> None:
@@ -108,9 +114,8 @@ def prolong_turn() -> None:
     For work that a short statement does only once, such as planning. After a pause, the statement needs a task, and
     waits behind the long ones.
     """
-    worker = getcurrent()
-    if isinstance(worker, _Worker):
-        worker.due = worker.began + _clock.long_turn
+    if (stack := _stack_of_step()) is not None:
+        stack.prolonged = stack.began
 
 
 class TooLongError(MyNodeError):
@@ -122,20 +127,18 @@ def without_waits[T](most_pauses: float, work: Callable[[], T]) -> T:
 
     Inside another such call, the pauses of `work` do not count for the outer one.
     """
-    worker = getcurrent()
-    if not isinstance(worker, _Worker):
+    if (stack := _stack_of_step()) is None:
         return work()
-    outer, worker.pauses_left = worker.pauses_left, most_pauses
+    outer, stack.pauses_left = stack.pauses_left, most_pauses
     try:
         return work()
     finally:
-        worker.pauses_left = outer
+        stack.pauses_left = outer
 
 
 def can_wait() -> bool:
     """Whether the work runs under `paced`, and not in `without_waits`."""
-    worker = getcurrent()
-    return isinstance(worker, _Worker) and worker.pauses_left is None
+    return (stack := _stack_of_step()) is not None and stack.pauses_left is None
 
 
 class NodeRequest(Frozen):
@@ -153,10 +156,9 @@ def wait_for(effect: object) -> Any:
         TooLongError: the work cannot wait; see `can_wait`.
         MyNodeError: the effect failed, or the statement was ended meanwhile.
     """
-    worker = getcurrent()
-    if not isinstance(worker, _Worker) or worker.pauses_left is not None:
+    if (stack := _stack_of_step()) is None or stack.pauses_left is not None:
         raise TooLongError("the work needs to wait")
-    return worker.wait_for(effect)
+    return stack.wait_for(effect)
 
 
 def in_place[T](steps: Generator[Any, Any, T]) -> T:
@@ -188,11 +190,10 @@ def borrowed[Lent: Loan](make: Callable[[], Lent]) -> Lent:
     Its `give_back` is called whenever the work's generator yields an effect, and when it ends. Outside `paced`, each
     call returns a new object.
     """
-    worker = getcurrent()
-    if not isinstance(worker, _Worker):
+    if (stack := _stack_of_step()) is None:
         return make()
-    if make not in (work := worker.work).loans:
-        work.loans = {**work.loans, make: make()}
+    if make not in (work := stack.work).loans:
+        work.loans, work.needs_care = {**work.loans, make: make()}, True
     loan: Lent = work.loans[make]
     return loan
 
@@ -272,32 +273,62 @@ def empty[T, Value](held: list[T] | set[T] | dict[T, Value]) -> None:
 
 def pause_to_clean_up() -> None:
     """Like `pause_if_due`, but raises nothing; see `empty`."""
-    worker = getcurrent()
-    if isinstance(worker, _Worker):
-        worker.pause_to_clean_up()
+    if (stack := _stack_of_step()) is not None:
+        stack.pause_to_clean_up()
 
 
-class _Worker(greenlet):
-    """Runs one step of a `Work` after another, on its own stack.
+class _JobEnded(BaseException):
+    """A step that had kept its stack has ended. The job that began it is long over, so its frames are dropped."""
 
-    Invariant: it either is in the middle of a step of `work`, or is idle in `_idle.workers`, or is garbage.
+
+class Stack(greenlet):
+    """A spare call stack. It runs one job after another; see `on_spare_stack`.
+
+    Invariant: it runs a job, or is kept by its `work`, or is idle in `_idle.stacks`, or is garbage.
 
     Attributes:
-        began, due: when its turn began, and when it ends.
+        work: that whose step runs on it; `NO_WORK` between two steps, where nothing can pause.
+        variables: the context of the job.
+        began: when the step's turn began. `prolonged` has the same value if it is a long turn.
+        is_kept: whether a step has waited on it, and so has ended the job.
         end: the reason why the statement was ended during a pause in `empty`, until it can be raised.
         pauses_left: given in `without_waits`.
     """
 
-    work: Work
-    began: float
-    due: float
-    end: BaseException | None = None
-    pauses_left: float | None = None
+    __slots__ = ("began", "end", "is_kept", "job", "pauses_left", "prolonged", "variables", "work")
+
+    def __init__(self) -> None:
+        self.work, self.is_kept = NO_WORK, False
+        self.job: Callable[[Stack], object] = repr
+        self.variables: Context | None = None
+        self.began = self.prolonged = -inf
+        self.end: BaseException | None = None
+        self.pauses_left: float | None = None
+
+    def run(self) -> None:
+        """The greenlet's function."""
+        while True:
+            self.parent.switch(self._result_of_job())
+
+    def _result_of_job(self) -> object:
+        try:
+            return self.job(self)
+        except _JobEnded as ended:
+            self.is_kept = False
+            return ended.args[0]
+        finally:
+            self.job = repr
+            self.gr_context = self.variables = None
+
+    @property
+    def _due(self) -> float:
+        return self.began + (_clock.long_turn if self.prolonged is self.began else _clock.turn)
 
     def pause_if_due(self) -> None:
+        """See the function."""
         self._raise_end()
-        if (now := _clock.now()) < self.due:
-            _clock.due = min(self.due, now + _clock.turn)
+        if (now := _clock.now()) < (due := self._due):
+            _clock.due = min(due, now + _clock.turn)
             return
         if self.pauses_left is not None:
             if self.pauses_left < 1:
@@ -306,55 +337,28 @@ class _Worker(greenlet):
         self._yield(_PAUSE)
 
     def wait_for(self, effect: object) -> Any:
+        """See the function."""
         self._raise_end()
         return self._yield(effect)
 
     def pause_to_clean_up(self) -> None:
-        if _clock.now() >= self.due:
+        """See the function."""
+        if _clock.now() >= self._due:
             try:
                 self._yield(_PAUSE)
             except BaseException as error:
                 self.end = error
 
     def _yield(self, effect: object) -> Any:
-        """Hand the effect to the caller of `Work.advance`, and keep this stack until the answer comes."""
+        """Hand the effect to the other stack, and keep this one until the answer comes."""
         work = self.work
         work.stack = self
+        work.needs_care = self.is_kept = True
         self.parent.switch(effect)
         work.stack = None
         if isinstance(work.answer, BaseException):
             raise work.take_answer()
         return work.take_answer()
-
-    def run(self) -> None:
-        while True:
-            self.parent.switch(self._step(self.work))
-
-    def _step(self, work: Work) -> object:
-        """Resume the generator. Returns what it yields, or `END`."""
-        try:
-            steps = work.steps
-            effect = (steps.throw if isinstance(work.answer, BaseException) else steps.send)(work.take_answer())
-            while self.end is not None:
-                # An error for the client is dropped. The effect may be the last reply, where nothing would catch it.
-                # The driver, which knows what the effect is, ends the statement again if that is still needed.
-                work.answer, self.end = self.end, None
-                if not isinstance(work.answer, MyNodeError):
-                    effect = steps.throw(work.take_answer())
-                work.answer = None
-        except StopIteration as stop:
-            work.answer = stop.value
-        except GreenletExit:  # It is garbage.
-            raise
-        except BaseException as error:
-            work.failure = error
-        else:
-            return effect
-        finally:
-            for loan in work.loans.values():
-                loan.give_back()
-        self.end = None
-        return END
 
     def _raise_end(self) -> None:
         if self.end is not None:
@@ -363,13 +367,30 @@ class _Worker(greenlet):
 
 
 class _Idle(threading.local):
-    """The idle workers of this thread. Creating one takes longer than running a short statement."""
+    """The idle stacks of this thread. Creating one takes longer than running a short statement."""
 
     def __init__(self) -> None:
-        self.workers: list[_Worker] = []
+        self.stacks: list[Stack] = []
 
 
 _idle: Final = _Idle()
+
+
+def on_spare_stack(job: Callable[[Stack], object]) -> object:
+    """Call the job, which can `Work.step` any number of works, and return its result.
+
+    If a step pauses or calls `wait_for`, its work keeps the stack. The job then ends where it is, and this returns the
+    effect. So a job must keep its state outside its frames, and need no clean-up.
+    """
+    stacks = _idle.stacks
+    stack = stacks.pop() if stacks else Stack()
+    stack.parent = parent = getcurrent()
+    stack.job = job
+    stack.gr_context = stack.variables = parent.gr_context
+    result = stack.switch()
+    if not stack.is_kept and len(stacks) < _MOST_IDLE:
+        stacks.append(stack)
+    return result
 
 
 class Work(Struct, eq=False):
@@ -382,31 +403,81 @@ class Work(Struct, eq=False):
         answer: the answer on its way to the steps; after their end, what they have returned.
         failure: what they have raised instead.
         loans: see `borrowed`.
+        is_brief: whether the first step is known to take little time, so that it needs no spare stack.
+        needs_care: whether it has ever had loans or kept a stack.
     """
 
     steps: Generator[Any, Any, Any]
-    variables: Context | None
+    variables: Context
+    is_brief: bool = False
     answer: Any = None
     failure: BaseException | None = None
     loans: Mapping[object, Any] = _NO_LOANS
-    stack: _Worker | None = None
+    stack: Stack | None = None
+    needs_care: bool = False
 
     def advance(self, answer: object = None) -> Any:
         """Give the steps the answer to their last effect, and return the next one, or `END`.
 
         An answer that is an exception is raised where they wait, so that `finally` blocks run.
         """
-        workers = _idle.workers
-        if (worker := self.stack) is None:  # Otherwise it may have paused inside another context, which it keeps.
-            worker = workers.pop() if workers else _Worker()
-            worker.work, worker.gr_context = self, self.variables
-        worker.parent, self.answer = getcurrent(), answer
-        worker.began = began = _clock.now()
-        worker.due, answer = began + _clock.turn, None
-        effect = worker.switch()
-        if self.stack is None and len(workers) < _MOST_IDLE:
-            worker.work, worker.gr_context = NO_WORK, None
-            workers.append(worker)
+        self.answer, answer = answer, None
+        if (stack := self.stack) is None:
+            return on_spare_stack(self._only_step)
+        stack.parent, stack.began = getcurrent(), _clock.now()
+        effect = stack.switch()
+        if not stack.is_kept and len(_idle.stacks) < _MOST_IDLE:
+            _idle.stacks.append(stack)
+        return effect
+
+    def _only_step(self, stack: Stack) -> object:
+        return self.step(stack, self.take_answer())
+
+    def step(self, stack: Stack, answer: object) -> Any:
+        """Like `advance`, in a job of `on_spare_stack`. It saves two switches of the stack."""
+        if self.stack is not None:
+            return self.advance(answer)
+        stack.work, stack.gr_context, stack.began = self, self.variables, _clock.now()
+        try:
+            effect = self.steps.throw(answer) if isinstance(answer, BaseException) else self.steps.send(answer)
+        except BaseException as error:
+            effect = answer = self._ended(error)  # An error has this frame in its traceback.
+        if self.needs_care:
+            effect = self._after_step(stack, effect)
+        stack.work, stack.gr_context = NO_WORK, stack.variables
+        return effect
+
+    def first_step(self) -> Any:
+        """Like `advance`, if it `is_brief`."""
+        try:
+            return self.variables.run(next, self.steps)
+        except BaseException as error:
+            return self._ended(error)
+
+    def _ended(self, error: BaseException) -> End:
+        if isinstance(error, GreenletExit):  # The stack is garbage.
+            raise error
+        if isinstance(error, StopIteration):
+            self.answer = error.value
+        else:
+            self.failure = error
+        return END
+
+    def _after_step(self, stack: Stack, effect: object) -> object:
+        # An error for the client is dropped. The effect may be the last reply, where nothing would catch it. The
+        # driver, which knows what the effect is, ends the statement again if that is still needed.
+        while effect is not END and stack.end is not None and not isinstance(stack.end, MyNodeError):
+            self.answer, stack.end = stack.end, None
+            try:
+                effect = self.steps.throw(self.take_answer())
+            except BaseException as error:
+                effect = self._ended(error)
+        stack.end = None
+        for loan in self.loans.values():
+            loan.give_back()
+        if stack.is_kept:
+            stack.work = NO_WORK
+            raise _JobEnded(effect)
         return effect
 
     def take_answer(self) -> Any:
@@ -422,8 +493,7 @@ class Work(Struct, eq=False):
     def finish(self) -> Exception | None:
         """Let the steps return after their last effect, without pauses. Returns what has gone wrong instead."""
         try:
-            variables = self.variables
-            effect = next(self.steps, END) if variables is None else variables.run(next, self.steps, END)
+            effect = self.variables.run(next, self.steps, END)
         except Exception as error:
             return error
         return None if effect is END else InvariantViolation("an effect follows the last one")
@@ -438,12 +508,12 @@ class Work(Struct, eq=False):
             raise failure
 
 
-NO_WORK: Final = Work((each for each in range(0)), None)
+NO_WORK: Final = Work((each for each in range(0)), Context())
 
 
 def paced[Effect, Answer, T](steps: Generator[Effect, Answer, T]) -> Generator[Effect | Pause, Answer, T]:
     """The same generator as a `Work`. It also yields `Pause`, and the effects of `wait_for`."""
-    work = Work(steps, getcurrent().gr_context)
+    work = Work(steps, Context() if (variables := getcurrent().gr_context) is None else variables)
     effect = work.advance()
     while effect is not END:
         try:

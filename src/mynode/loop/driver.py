@@ -15,6 +15,7 @@ from __future__ import annotations
 import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextvars import Context, ContextVar
+from operator import call
 from typing import Any, Final
 
 import outcome
@@ -34,13 +35,15 @@ class Driver:
     """
 
     __slots__ = (
-        "_context", "_dispatcher", "_end", "_is_idle", "_is_stepping", "_job", "_send", "_task", "_waiting_tasks",
+        "_context", "_dispatcher", "_end", "_enter", "_is_idle", "_is_stepping", "_job", "_send", "_task",
+        "_waiting_tasks",
     )  # fmt: skip
 
     def __init__(self, dispatcher: Dispatcher) -> None:
         self._dispatcher = dispatcher
         self._task, self._waiting_tasks = trio.lowlevel.ParkingLot(), trio.lowlevel.ParkingLot()
         self._context = Context()
+        self._enter: Callable[..., Any] = call
         self._send: Callable[[Any], Any] = _has_ended
         self._job: Wait | None = None
         self._end: BaseException | None = None
@@ -48,14 +51,13 @@ class Driver:
 
     def wake(self) -> None:
         """Something has happened for which the coroutine may wait."""
-        if not self._is_idle:
-            if self._waiting_tasks:
-                self._waiting_tasks.unpark_all()
-        elif self._dispatcher.depth:
+        if self._is_idle and self._dispatcher.depth:
             self._is_idle = False
             self._dispatcher.due.append(self)
-        else:
+        elif self._is_idle:
             self.hand_over(_nothing)
+        elif self._waiting_tasks:
+            self._waiting_tasks.unpark_all()
 
     @types.coroutine
     def wait(self) -> Generator[Any, Any]:
@@ -69,13 +71,13 @@ class Driver:
         """Run it to its end, and raise what it raises. If this is cancelled, it is closed where it waits."""
         self._context, self._send, token = trio.lowlevel.current_task().context, coroutine.send, _DRIVER.set(self)
         try:
-            self._step(None)
+            self._step_in_task(None)
             while self._end is None:
                 if (job := self._job) is None:
                     await self._task.park()
                 else:
                     self._job = None
-                    self._step(await _outcome_of(job))
+                    self._step_in_task(await _outcome_of(job))
                     del job
             if not isinstance(self._end, StopIteration):
                 raise self._end
@@ -84,19 +86,11 @@ class Driver:
             _DRIVER.reset(token)
             coroutine.close()
 
-    def take_turn(self) -> None:
+    def take_turn(self, answer: object = None) -> None:
         """See `Actor`."""
-        self._context.run(self._step, None)
-
-    def hand_over(self, wait: Wait) -> None:
-        """See `Actor`."""
-        self._is_idle, self._job = False, wait
-        self._task.unpark()
-
-    def _step(self, answer: object) -> None:
         self._is_stepping = True
         try:
-            request = self._send(answer)
+            request = self._enter(self._send, answer)
         except BaseException as end:  # It belongs to the driver's task, not to the one that happens to run the turn.
             self._end, request = end, _nothing
         self._is_stepping = False
@@ -105,6 +99,17 @@ class Driver:
         else:
             invariant(callable(request), "a driven coroutine awaits Trio only by `in_task`")
             self.hand_over(request)
+
+    def _step_in_task(self, answer: object) -> None:
+        """A context cannot be entered twice. The task is in its own already."""
+        self._enter = call
+        self.take_turn(answer)
+        self._enter = self._context.run
+
+    def hand_over(self, wait: Wait) -> None:
+        """See `Actor`."""
+        self._is_idle, self._job = False, wait
+        self._task.unpark()
 
 
 @types.coroutine

@@ -7,6 +7,7 @@ import time
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
 from datetime import UTC, datetime
+from functools import partial
 from random import Random, SystemRandom
 from typing import Final
 
@@ -62,6 +63,10 @@ class _BufferedRandom(SystemRandom):
         return (self._words.pop() >> 11) * 2.0**-53
 
 
+_WALL_CLOCK: Final = partial(datetime.now, UTC)
+_MONOTONIC_CLOCK: Final = partial(time.clock_gettime, _MONOTONIC)
+
+
 @dataclass(frozen=True, slots=True)
 class Surroundings:
     """A node's environment, apart from its files. Tests and the simulation replace it.
@@ -74,8 +79,8 @@ class Surroundings:
     dispatcher: Dispatcher = field(default_factory=Dispatcher)
     """Whatever reads the node's sockets posts its messages in a block of this dispatcher."""
     random: Random = field(default_factory=_BufferedRandom)
-    now: Callable[[], datetime] = lambda: datetime.now(UTC)
-    monotonic: Callable[[], float] = lambda: time.clock_gettime(_MONOTONIC)
+    now: Callable[[], datetime] = _WALL_CLOCK
+    monotonic: Callable[[], float] = _MONOTONIC_CLOCK
     sleep: Callable[[float], Awaitable[None]] = trio.sleep
     """Waits for this many seconds on the node's clock; used for Raft's ticks."""
     memory: ProcessMemory | None = None

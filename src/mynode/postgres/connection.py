@@ -15,7 +15,7 @@ from collections import deque
 from collections.abc import Awaitable, Callable, Mapping
 from functools import partial
 from operator import call
-from typing import Any, Final
+from typing import Any, Final, TypeAlias
 
 import trio
 
@@ -32,6 +32,7 @@ from mynode.base.sql_errors import (
 from mynode.loop.driver import in_task
 from mynode.postgres import copying, function_calls, replies
 from mynode.postgres.exchange import SEND_BYTES, Exchange
+from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_work import in_turns
 from mynode.postgres.names import Names
 from mynode.postgres.portals import AHEAD_AT_MOST, Portal, Portals
@@ -45,6 +46,7 @@ from mynode.postgres.requests import (
     Execute,
     Flush,
     FunctionCall,
+    LongBind,
     Malformed,
     Parse,
     Password,
@@ -70,7 +72,14 @@ _ENDS: Final = (ShuttingDownError, SynchronizationLostError)
 _call: Final[Callable[..., Value]] = call
 _CURSOR: Final = "SELECT 1"
 """Stands for the query of an SQL cursor, which is already open."""
-_OF_UNNAMED_PORTAL: Final = (Execute("", 0), Execute("", 1), Describe(True, ""))
+_OF_UNNAMED_PORTAL: Final = (
+    *[Execute("", rows, describes) for describes in (True, False) for rows in (0, 1)],
+    Describe(True, ""),
+)
+_WITHOUT_RESULT: Final = Kind.EMPTY, Kind.COPY
+_IDLE: Final = TransactionStatus.IDLE
+_Rest: TypeAlias = Awaitable[None] | None
+"""What is left to do for a request, if it must wait."""
 
 
 class PostgresConnection:
@@ -117,27 +126,27 @@ class PostgresConnection:
                 is_new_work = exchange.is_between_requests
                 if not await exchange.receive():
                     return None
-                client.is_cancelled &= not is_new_work  # As in PostgreSQL, a cancel does not wait for a request.
-            kind = type(request := requests.popleft())
-            if kind is Terminate:
+                if client.is_cancelled and is_new_work:  # As in PostgreSQL, a cancel does not wait for a request.
+                    client.is_cancelled = False
+            elif len(exchange.replies) > SEND_BYTES and not runner.ahead:
+                await exchange.flush()
+            if (kind := type(request := requests.popleft())) is Terminate:
                 return await exchange.flush()
             try:
-                if self._skips and kind is not Sync:
-                    continue
-                if self._bound is not None and kind is not Execute and kind is not Describe:
-                    await self._take_snapshot(self._bound, request)
-                await _HANDLERS[kind](self, request)
+                if self._skips or self._bound is not None:
+                    if self._skips and kind is not Sync:
+                        continue
+                    if self._bound is not None and kind is not Execute and kind is not Describe:
+                        await self._take_snapshot(self._bound, request)
+                if (rest := _HANDLERS[kind](self, request)) is not None:
+                    await rest
             except (MyNodeError, StatementFailed) as error:
                 if isinstance(error, _ENDS):
                     raise
                 await self._fail(error, is_simple=_is_simple(request))
-                if kind is Sync:
-                    await self._sync(request)
-            else:
-                if len(exchange.replies) > SEND_BYTES and not runner.ahead:
-                    await exchange.flush()
-            finally:
-                del request  # It may be long, and so may the parameters that a portal has just let go of.
+                if kind is Sync and (rest := self._sync(request)) is not None:
+                    await rest
+            del request  # It may be long, and so may the parameters that a portal has just let go of.
 
     async def _take_snapshot(self, portal: Portal, request: Request) -> None:
         """Do for the portal what its `Execute` would, since another request comes first.
@@ -158,7 +167,7 @@ class PostgresConnection:
 
     def _can_overtake(self, request: Request | None) -> bool:
         """Whether the request can be carried out while earlier statements still run."""
-        if type(request) is Bind:
+        if isinstance(request, Bind):
             return not request.portal
         if type(request) is Parse:
             return not request.statement or self._is_retyped(request)
@@ -208,20 +217,25 @@ class PostgresConnection:
 
     def _ready(self) -> None:
         """What follows is new work, which an earlier cancel does not hit."""
-        session, exchange = self._session, self._exchange
-        self._unconfirmed.clear()
-        if (status := session.status) is TransactionStatus.IDLE:
+        session = self._session
+        if self._unconfirmed:
+            self._unconfirmed.clear()
+        if (status := session.status) is _IDLE:
             self._portals.clear()
         if session.has_news:
-            for name, value in session.news().items():
-                exchange.replies += replies.setting(SPELLINGS.get(name, name), value)
-            exchange.replies += self._notifications() if session.has_signals else b""
-        exchange.replies += replies.READY[status]
+            self._tell_news()
+        self._exchange.replies += replies.READY[status]
         session.client.is_cancelled = False
+
+    def _tell_news(self) -> None:
+        session, exchange = self._session, self._exchange
+        for name, value in session.news().items():
+            exchange.replies += replies.setting(SPELLINGS.get(name, name), value)
+        exchange.replies += self._notifications() if session.has_signals else b""
 
     def _notifications(self) -> bytes:
         found = self._session.take_notifications()
-        self._exchange.unasked = self._notifications if self._session.is_listening else None
+        self._exchange.tell_unasked(self._notifications if self._session.is_listening else None)
         return b"".join(map(replies.notification, found))
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
@@ -245,7 +259,7 @@ class PostgresConnection:
                     session.check_cancelled()
                     await copying.Copying(self._exchange, session).run(text, is_last=is_last)
                 else:
-                    await self._runner.run(Portal("", statement, (), (), True), 0, is_last=is_last, is_simple=True)
+                    await self._runner.run(Portal("", statement, (), (), True), 0, is_last, is_simple=True)
             except StatementFailed as failed:
                 raise failed.moved(offset) from None
             if not is_last:
@@ -303,25 +317,47 @@ class PostgresConnection:
             raise
         return statement.describe(reply.parameter_types or (), reply.columns or ())
 
-    async def _bind(self, request: Bind) -> None:
-        statement = self._statements.get(request.statement) or self._names.statement(request.statement)
-        name, given, is_early = request.portal, request.values, bool(self._runner.ahead)
+    def _bind(self, request: Bind) -> _Rest:
+        """Most are for the unnamed portal, and like the statement's last one. So there is nothing to check."""
+        statement, given = self._statements.get(request.statement), request.values
+        layout = request.formats, len(given), request.result_formats, len(self._runner.ahead) > 0
+        if request.portal or statement is None or statement.layout != layout:
+            return self._bind_with_checks(request)
+        try:
+            values = tuple(map(_decoded if None in given else _call, statement.decoders, given))
+        except MyNodeError:
+            self._portals.pop("", None)
+            raise
+        return self._add_portal(Portal("", statement, values[: statement.used], request.result_formats))
+
+    async def _bind_with_checks(self, request: Bind) -> None:
+        statement, name, given = self._names.statement(request.statement), request.portal, request.values
         if name and (name in self._portals or name in self._session.client.cursors):
             raise DuplicateCursorError(f'cursor "{name}" already exists')
         self._portals.pop(name, None)
-        decoders = statement.decoders
-        if statement.layout != (request.formats, len(given), request.result_formats, is_early):
-            if statement.needs_description(request):
-                await self._description(statement)
-            decoders = statement.choose_decoders(request, is_early=bool(self._runner.ahead))
-        if (length := sum(map(len, filter(None, given))) + 8 * len(given)) <= PORTION:
-            values = tuple(map(_decoded if None in given else _call, decoders, given))
-        else:
-            values = await in_turns(length, partial(tuple, map(_decoded, decoders, with_pauses(given))))
-        portal = self._bound = Portal(name, statement, values[: statement.used], request.result_formats)
-        portal.kept_bytes += length
+        if statement.needs_description(request):
+            await self._description(statement)
+        decoders = statement.choose_decoders(request, is_early=bool(self._runner.ahead))
+        length = sum(map(len, filter(None, given))) + 8 * len(given)
+        values = await in_turns(length, partial(tuple, map(_decoded, decoders, with_pauses(given))))
+        portal = Portal(
+            name, statement, values[: statement.used], request.result_formats, kept_bytes=ENTRY_BYTES + length
+        )
+        del values
+        if (rest := self._add_portal(portal)) is not None:
+            await rest
+
+    def _add_portal(self, portal: Portal) -> _Rest:
+        """If its `Execute` has arrived too, that is next."""
         self._names.bind(portal)
         self._exchange.replies += replies.BOUND
+        self._bound, requests = portal, self._requests
+        if not (requests and type(then := requests[0]) is Execute and then.portal == portal.name):
+            return None
+        if self._runner.ahead and not self._can_overtake(then):
+            return None
+        del requests[0]
+        return self._execute(then)
 
     async def _describe(self, request: Describe) -> None:
         name = request.name
@@ -333,22 +369,40 @@ class PostgresConnection:
             self._portal(name)
             cursor = await self._session.describe(f"FETCH FROM {always_quoted(name)}")  # SQL cursors are portals, too.
             self._runner.tell_columns(cursor.columns or (), ())
-        elif type(then := self._exchange.peek()) is Execute and then.portal == name and portal.completion is None:
-            portal.tells_columns = True  # Send the columns with the rows, which saves a request to the session.
         else:
             _, columns = await self._description(portal.statement)
             self._runner.tell_columns(columns, portal.formats)
 
-    async def _execute(self, request: Execute) -> None:
+    def _execute(self, request: Execute) -> _Rest:
+        portal, runner = self._bound, self._runner
+        if portal is None or portal.name != request.portal or self._exchange.share.is_too_large:
+            return self._execute_earlier(request)
+        self._bound, portal.tells_columns = None, request.describes
+        max_rows = (
+            request.max_rows and not portal.statement.is_only_write and request.max_rows
+        )  # JDBC's batches ask for 1.
+        is_last = self._exchange.sync_follows()
+        if runner.ahead or not is_last or portal.statement.kind in _WITHOUT_RESULT:
+            return self._execute_among_others(portal, max_rows, is_last)
+        return runner.run(portal, max_rows, True)
+
+    async def _execute_earlier(self, request: Execute) -> None:
+        """The portal may not be the one that was bound last, and may have run already."""
         if self._exchange.share.is_too_large:  # The connection must end before the outcome can become unknown.
             await in_task(trio.lowlevel.checkpoint)
-        if (portal := self._bound) is None or portal.name != request.portal:
-            if portal is not None:
-                await self._take_snapshot(portal, request)
-            portal = self._portal(request.portal)
-        self._bound, runner, statement = None, self._runner, portal.statement
-        max_rows = request.max_rows and not statement.is_only_write and request.max_rows  # JDBC's batches ask for 1.
-        is_last = self._exchange.sync_follows()
+        known = self._portals.get(request.portal)
+        if request.describes and (known is None or known.completion is not None):
+            await self._describe(Describe(True, request.portal))
+        elif request.describes and known is not None:
+            known.tells_columns = True
+        if self._bound is not None and self._bound.name != request.portal:
+            await self._take_snapshot(self._bound, request)
+        self._bound, portal = None, self._portal(request.portal)
+        max_rows = 0 if portal.statement.is_only_write else request.max_rows
+        await self._execute_among_others(portal, max_rows, self._exchange.sync_follows())
+
+    async def _execute_among_others(self, portal: Portal, max_rows: int, is_last: bool) -> None:
+        runner, statement = self._runner, portal.statement
         if runner.ahead or not is_last:
             if not max_rows and statement.can_run_ahead and not self._session.is_in_transaction:
                 await self._session.enter(statement.sql, statement.kind, is_last=False)
@@ -361,8 +415,10 @@ class PostgresConnection:
             portal.completion = Completion("COPY", -1)
             self._exchange.replies += replies.NO_ROWS * portal.tells_columns
             await copying.Copying(self._exchange, self._session).run(statement.sql, is_last=is_last)
+        elif portal.completion is None:
+            await runner.run(portal, max_rows, is_last)
         else:
-            await runner.run(portal, max_rows, is_last=is_last)
+            await runner.go_on(portal, max_rows)
 
     async def _close(self, request: Close) -> None:
         if request.is_portal:
@@ -372,27 +428,33 @@ class PostgresConnection:
             self._statements.pop(request.name, None)
         self._exchange.replies += replies.CLOSED
 
-    async def _sync(self, _: Request) -> None:
+    def _sync(self, _: Request) -> _Rest:
         if self._session.is_implicit and not self._skips:
-            self._session.check_cancelled()
-            try:
-                self._exchange.tell(await self._session.end_implicit(commits=True))
-            except StatementFailed as failed:
-                self._exchange.replies += replies.error(failed.error)
+            return self._commit_implicit()
         self._skips = False
         self._ready()
+        return None
 
-    async def _ignore(self, _: Request) -> None:
+    async def _commit_implicit(self) -> None:
+        self._session.check_cancelled()
+        try:
+            self._exchange.tell(await self._session.end_implicit(commits=True))
+        except StatementFailed as failed:
+            self._exchange.replies += replies.error(failed.error)
+        self._ready()
+
+    def _ignore(self, _: Request) -> None:
         """After a failed COPY, its data still arrives. PostgreSQL ignores it, too."""
 
-    async def _refuse(self, request: Malformed | Password) -> None:
+    def _refuse(self, request: Malformed | Password) -> None:
         raise (
             request.error if isinstance(request, Malformed) else SynchronizationLostError("unexpected password message")
         )
 
 
-_HANDLERS: Final[Mapping[type, Callable[[PostgresConnection, Any], Awaitable[None]]]] = {
+_HANDLERS: Final[Mapping[type, Callable[[PostgresConnection, Any], _Rest]]] = {
     Bind: PostgresConnection._bind,
+    LongBind: PostgresConnection._bind_with_checks,
     Describe: PostgresConnection._describe,
     Execute: PostgresConnection._execute,
     Sync: PostgresConnection._sync,

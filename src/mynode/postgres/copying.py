@@ -114,7 +114,7 @@ class Copying:
                 if writer is None:
                     columns = reply.columns or ()
                     writer = CopyWriter(copy.options, [column.name for column in columns])
-                    _, encoders = shape(columns, (int(is_binary),))
+                    encoders = shape(columns, (int(is_binary),)).encoders
                     out.replies += replies.copy_out(len(columns), is_binary=is_binary)
                     first = writer.first
                     if first and not is_binary:

@@ -51,14 +51,14 @@ class Exchange:
         line: must be set before the first request is taken.
         requests: those that have been read, and not taken yet.
         replies: the bytes to send. Append replies here.
-        unasked: while the client listens, returns the bytes to send although it has not asked for them.
 
-    Invariant: the line is paused once more than `READ_BYTES` wait that nobody has asked for yet.
+    Invariants: the line is paused once more than `READ_BYTES` wait that nobody has asked for yet. `_is_special` holds
+    whenever there is more to do before a wait than to send the replies.
     """
 
     __slots__ = (
-        "_arrived", "_driver", "_has_left", "_is_broken", "_is_paused", "_is_stopping", "_reader", "line", "replies",
-        "requests", "share", "unasked",
+        "_arrived", "_driver", "_has_left", "_is_broken", "_is_paused", "_is_special", "_is_stopping", "_reader",
+        "_unasked", "line", "replies", "requests", "share",
     )  # fmt: skip
 
     line: Line
@@ -67,9 +67,9 @@ class Exchange:
         self._driver, self._reader, self.share = driver, reader, share
         self.requests: deque[Request] = deque()
         self.replies = bytearray()
-        self.unasked: Callable[[], bytes] | None = None
+        self._unasked: Callable[[], bytes] | None = None
         self._arrived = b""
-        self._is_paused = True
+        self._is_paused = self._is_special = True
         self._has_left = self._is_broken = self._is_stopping = False
 
     # --- for the line and the server ----------------------------------------------------------------------------------
@@ -78,7 +78,7 @@ class Exchange:
         """See `Receiver`."""
         self._arrived += data
         if len(self._arrived) > READ_BYTES:
-            self._is_paused = True
+            self._is_paused = self._is_special = True
             self.line.pause_reading()
         self._driver.wake()
 
@@ -88,12 +88,13 @@ class Exchange:
 
     def ended(self, error: OSError | None) -> None:
         """See `Receiver`. As in PostgreSQL, the requests that have arrived are carried out all the same."""
-        self._has_left, self._is_broken = True, self._is_broken or error is not None
+        self._has_left = self._is_special = True
+        self._is_broken |= error is not None
         self._driver.wake()
 
     def stop(self) -> None:
         """Read no more from the client. Requests that have been read are still answered."""
-        self._is_stopping = True
+        self._is_stopping = self._is_special = True
         self._driver.wake()
 
     def check_running(self) -> None:
@@ -108,48 +109,55 @@ class Exchange:
 
         Raises `SynchronizationLostError`, `ShuttingDownError`, and the error of `flush`.
         """
-        requests, reader = self.requests, self._reader
         if self.replies:
-            await self.flush()
-        if reader.buffer and self._read(b""):
+            data, self.replies = self.replies, bytearray()
+            self.line.write(data)
+            del data
+            if self.line.unsent_bytes or self._is_broken:
+                await self.flush()
+        if self._reader.buffer and self._read(False):
             await in_task(trio.lowlevel.checkpoint)
             return True
         while True:
-            while not self._arrived or self._is_stopping:
-                if self._is_stopping or self._has_left or self._is_paused or self.unasked is not None:
-                    if not await self._prepare_to_wait():
-                        return bool(requests)
-                    if self._arrived or self._is_stopping or self._has_left:
-                        continue
+            if self._is_special and not await self._prepare_to_wait():
+                return bool(self.requests)
+            if not self._arrived:
                 await self._driver.wait()
-            data, self._arrived = self._arrived, b""
-            if self._read(data):
+            if self._arrived and not self._is_stopping and self._read(True):
                 return True
 
     async def _prepare_to_wait(self) -> bool:
-        """Returns whether anything can still arrive."""
+        """Returns whether anything has arrived or can still arrive."""
         self.check_running()
-        while self.unasked is not None and (data := self.unasked()):
+        while not self._arrived and self._unasked is not None and (data := self._unasked()):
             await self.send(data)
-        if self._is_paused and not self._has_left:
+            self.check_running()
+        if self._is_paused and not (self._has_left or self._arrived):
             self._is_paused = False
             self.line.resume_reading()
+        self._is_special = self._is_paused or self._has_left or self._is_stopping or self._unasked is not None
         return not self._has_left or bool(self._arrived)
 
-    def _read(self, data: bytes) -> bool:
-        """Returns whether a request can be taken.
+    def tell_unasked(self, unasked: Callable[[], bytes] | None) -> None:
+        """While the client listens, this function returns the bytes to send although it has not asked for them."""
+        self._unasked, self._is_special = unasked, True
+
+    def _read(self, takes_arrived: bool) -> bool:
+        """Read what is buffered, and perhaps what has arrived. Returns whether a request can be taken.
 
         A long `Parse` waits for the next byte: unless a `Bind` follows, it costs a plan of its own.
         """
-        requests, reader, share = self.requests, self._reader, self.share
-        requests += reader.requests(data, READ_AT_ONCE)
-        if reader.buffer or share.incomplete_bytes:
-            share.incomplete_bytes = len(reader.buffer)
-            if share.incomplete_bytes > READ_BYTES:
-                share.memory.check()
-        if len(requests) == 1 and type(last := requests[0]) is Parse:
+        reader, data = self._reader, b""
+        if takes_arrived:
+            data, self._arrived = self._arrived, b""
+        self.requests += reader.requests(data, READ_AT_ONCE)
+        if reader.buffer or self.share.incomplete_bytes:
+            self.share.incomplete_bytes = len(reader.buffer)
+            if self.share.incomplete_bytes > READ_BYTES:
+                self.share.memory.check()
+        if len(self.requests) == 1 and type(last := self.requests[0]) is Parse:
             return len(last.sql) + 4 * len(last.parameter_types) < _SENT_ALONE_BYTES or not reader.is_between_requests
-        return bool(requests)
+        return len(self.requests) > 0
 
     async def next_request(self) -> Request | None:
         """The next request; None if the client has left. Raises the errors of `receive`."""
@@ -180,8 +188,10 @@ class Exchange:
         Then no other statement can join its transaction.
         """
         for request in self.requests:
+            if type(request) is Sync:
+                return True
             if type(request) is not Close and type(request) is not Flush:
-                return type(request) is Sync
+                break
         return False
 
     # --- replies ------------------------------------------------------------------------------------------------------

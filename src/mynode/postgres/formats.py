@@ -11,7 +11,7 @@ from typing import Any, Final, NoReturn
 
 import msgspec
 
-from mynode.base.caches import cached
+from mynode.base.caches import Cache, cached
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.frozen import Frozen
 from mynode.base.sql_errors import (
@@ -301,21 +301,42 @@ def _text_encoder(type_: SqlType) -> Encode:
     return (lambda value: encode(_with_records(value, type_))) if has_rows(type_) else encode
 
 
-def shape(columns: Sequence[ColumnInfo], formats: Sequence[int]) -> tuple[bytes, Sequence[Encode]]:
-    """The message that describes the columns of a result, and the encoder for each of them.
+class Shape(Frozen):
+    """How the rows of a result are sent.
+
+    Attributes:
+        described: the message that describes the columns.
+        encoders: one for each column.
+        lacks_types: whether a column only names a type that is not built in, as those of a stored outcome do.
+    """
+
+    described: bytes
+    encoders: Sequence[Encode]
+    lacks_types: bool
+
+
+_RECENT: Final[Cache[tuple[int, tuple[int, ...]], tuple[object, Shape]]] = Cache(300)
+"""By the identity of the columns, which each entry keeps. Hashing them takes as long as sending a row."""
+
+
+def shape(columns: Sequence[ColumnInfo], formats: tuple[int, ...]) -> Shape:
+    """The shape of a result with these columns.
 
     Args:
         formats: 0 for text and 1 for binary; see `spread`.
 
     Raises `ProtocolViolationError` for a wrong number of formats.
     """
-    return _shape((tuple(columns), origins_of(columns), tuple(formats)))
+    if (found := _RECENT.get((id(columns), formats))) is None:
+        found = columns, _shape((tuple(columns), origins_of(columns), formats))
+        _RECENT.put((id(columns), formats), len(columns), found)
+    return found[1]
 
 
 @cached(300, lambda result: len(result[0]))
 def _shape(
     result: tuple[tuple[ColumnInfo, ...], tuple[tuple[int, int], ...], tuple[int, ...]],
-) -> tuple[bytes, Sequence[Encode]]:
+) -> Shape:
     columns, origins, formats = result
     described: list[WireColumn] = []
     encoders: list[Encode] = []
@@ -323,7 +344,8 @@ def _shape(
         type_ = column.sql_type
         described.append(WireColumn(column.name, type_.oid, type_.length, type_.modifier, bool(each), *origin))
         encoders.append(binary_encoder(type_) if each else _text_encoder(type_))
-    return replies.columns(described), encoders
+    lacks_types = any(column.type is None and type_from_text(column.type_name) is None for column in columns)
+    return Shape(replies.columns(described), encoders, lacks_types)
 
 
 def spread(formats: Sequence[int], count: int, what: str) -> Sequence[int]:
@@ -395,12 +417,6 @@ _AS_THEY_ARE: Final = (TEXT, VARCHAR, JSON, JSONB, JSONPATH, UNKNOWN, *VECTORS)
 """The types whose values stay text here. JSON is read when the statement runs, because that can be slow."""
 _LOST_IN_PACKING: Final = (BPCHAR, *EXTENDED_TYPES)
 """These stay text even in arrays."""
-
-
-@cached(200)
-def lacks_types(columns: tuple[ColumnInfo, ...]) -> bool:
-    """Whether a column only names a type that is not built in, as those of a stored outcome do."""
-    return any(column.type is None and type_from_text(column.type_name) is None for column in columns)
 
 
 def with_types(columns: tuple[ColumnInfo, ...], described: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:

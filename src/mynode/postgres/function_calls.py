@@ -38,6 +38,6 @@ async def call(request: FunctionCall, session: PostgresSession) -> bytes:
     while not (reply := await session.next_reply()).is_final:
         rows += reply.rows
     value = [*rows, *reply.rows][0][0]
-    _, (encode,) = shape([ColumnInfo.of(function.name, function.result)], [request.result_format])
+    (encode,) = shape([ColumnInfo.of(function.name, function.result)], (request.result_format,)).encoders
     length = len(value) if isinstance(value, bytes) else 0
     return replies.function_result(None if value is None else await in_turns(length, partial(encode, value)))

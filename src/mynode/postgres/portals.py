@@ -24,7 +24,7 @@ rows of parameters. Where that gets no further than the first, they run one by o
 from __future__ import annotations
 
 from collections import deque
-from collections.abc import Sequence
+from collections.abc import Awaitable, Sequence
 from contextlib import suppress
 from dataclasses import replace
 from functools import lru_cache, partial
@@ -43,7 +43,7 @@ from mynode.base.errors import (
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import lacks_types, shape, with_types
+from mynode.postgres.formats import Shape, shape, with_types
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
@@ -66,7 +66,6 @@ from mynode.values.sizes import has_long_value
 AHEAD_AT_MOST: Final = 256
 _ROW_BYTES: Final = 48
 """What an encoded row takes in memory, besides its content."""
-_ALL_SENT = Completion("SELECT 0", 0)
 _Ahead: TypeAlias = "list[tuple[Portal, bytearray]]"
 
 
@@ -166,7 +165,7 @@ class Portals:
                 self._start(portal)
             for portal, before in started:
                 self._exchange.replies += before
-                self._complete(portal, await self._receive(portal, 0, is_simple=False), 0)
+                await self._receive(portal, 0)
 
     def _check_cancelled(self, before: bytearray) -> None:
         """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
@@ -182,9 +181,8 @@ class Portals:
         self._check_cancelled(before)
         self._start(first, more=tuple([portal.parameters for portal, _ in others]))
         self._exchange.replies += before
-        await self._receive(first, 0, is_simple=False)
+        await self._receive(first, 0)
         if (done := first.completion) is None or not done.counts:
-            self._complete(first, 0, 0)
             return 1
         words = done.tag.rpartition(" ")[0]
         for (portal, before), count in zip(ahead, done.counts, strict=False):
@@ -197,52 +195,55 @@ class Portals:
             self._exchange.replies += reply
         return done.runs
 
-    def tell_columns(self, columns: Sequence[ColumnInfo], formats: Sequence[int]) -> Sequence[Encode]:
-        """Describe the columns of a result to the client, or report that it has none. Returns their encoders."""
-        if not columns:
-            self._exchange.replies += replies.NO_ROWS
-            return ()
-        described, encoders = shape(columns, formats)
-        self._exchange.replies += described
-        return encoders
+    def tell_columns(self, columns: Sequence[ColumnInfo], formats: tuple[int, ...]) -> None:
+        """Describe the columns of a result to the client, or report that it has none."""
+        self._exchange.replies += shape(columns, formats).described if columns else replies.NO_ROWS
 
-    async def run(self, portal: Portal, max_rows: int, *, is_last: bool, is_simple: bool = False) -> None:
-        """Run or continue the statement, and send at most `max_rows` rows. 0 means all."""
+    def run(self, portal: Portal, max_rows: int, is_last: bool, is_simple: bool = False) -> Awaitable[None]:
+        """Run the statement, or continue its cursor, and send at most `max_rows` rows. 0 means all."""
         session = self._session
-        if portal.completion is not None:
-            return await self._go_on(portal, max_rows)
         if session.client.is_cancelled:
             session.check_cancelled()
         if (session.is_implicit or not is_last) and not portal.is_open:
-            sql, kind = portal.statement.sql, portal.statement.kind
-            if await session.enter(sql, kind, is_last=is_last, is_simple=is_simple):
-                self._take_columns(portal, (), is_simple=is_simple)
-                self._exchange.replies += replies.command_complete("BEGIN")
-                return None
-        is_cursor = portal.is_open or (max_rows and session.is_in_transaction)
-        self._start(portal, PortalRequest(portal.name, max_rows, portal.is_open) if is_cursor else None)
-        self._complete(portal, await self._receive(portal, max_rows, is_simple=is_simple), max_rows)
+            return self._enter_and_run(portal, max_rows, is_last, is_simple)
+        if portal.is_open or (max_rows and session.is_in_transaction):
+            self._start(portal, PortalRequest(portal.name, max_rows, portal.is_open))
+        else:
+            self._start(portal)
+        return self._receive(portal, max_rows, is_simple)
 
-    async def _go_on(self, portal: Portal, max_rows: int) -> None:
+    async def _enter_and_run(self, portal: Portal, max_rows: int, is_last: bool, is_simple: bool) -> None:
+        session = self._session
+        if await session.enter(portal.statement.sql, portal.statement.kind, is_last=is_last, is_simple=is_simple):
+            self._take_no_columns(portal, is_simple)
+            self._exchange.replies += replies.command_complete("BEGIN")
+        else:
+            self._start(
+                portal, PortalRequest(portal.name, max_rows) if max_rows and session.is_in_transaction else None
+            )
+            await self._receive(portal, max_rows, is_simple)
+
+    async def go_on(self, portal: Portal, max_rows: int) -> None:
         """The statement has run, and only its waiting rows are left."""
         if self._session.status is TransactionStatus.FAILED:
             await self._session.refuse()
-        if not portal.encoders and portal.completion is not _ALL_SENT:
+        is_query = portal.completion is not None and portal.completion.tag.startswith("SELECT")
+        if not (portal.encoders or is_query):
             raise OperationRefusedError(f'portal "{portal.name}" cannot be run again')
         sent = 0
         while portal.rows and (not max_rows or sent < max_rows):
             self._exchange.replies += (row := portal.rows.popleft())
             portal.row_bytes -= len(row) + _ROW_BYTES
             sent += 1
-        if portal.completion is _ALL_SENT:
+        if is_query:
             portal.completion = Completion(f"SELECT {sent}", sent)
         self._complete(portal, sent, max_rows)
 
     def _start(self, portal: Portal, request: PortalRequest | None = None, more: tuple[Row, ...] = ()) -> None:
         statement = portal.statement
         self._session.start(
-            statement.sql, portal.parameters, more=more, is_bulk=bool(more), portal=request,
-            types=statement.parameter_types, known_columns=statement.known_columns, takes_records=True,
+            statement.sql, portal.parameters, statement.parameter_types, statement.known_columns, True, request, more,
+            len(more) > 0,
         )  # fmt: skip
 
     def _complete(self, portal: Portal, sent: int, max_rows: int) -> None:
@@ -252,11 +253,9 @@ class Portals:
         if completion.notices:
             self._exchange.tell(completion.notices)
             portal.completion = replace(completion, notices=())
-        is_query = completion.tag.startswith("SELECT")
-        has_more = portal.rows or (0 < max_rows == sent and is_query)  # PostgreSQL does not look for more rows either.
+        # PostgreSQL does not look for more rows either.
+        has_more = portal.rows or (max_rows and max_rows == sent and completion.tag.startswith("SELECT"))
         self._exchange.replies += replies.SUSPENDED if has_more else replies.command_complete(completion.tag)
-        if is_query:
-            portal.completion = _ALL_SENT
 
     async def open(self, portal: Portal) -> None:
         """Let a query take its snapshot, before its first `Execute`."""
@@ -275,49 +274,58 @@ class Portals:
             self._session.start(f"CLOSE {always_quoted(name)}", portal=PortalRequest(name, 0, goes_on=True))
             await self._session.final_reply()
 
-    async def _receive(self, portal: Portal, max_rows: int, *, is_simple: bool) -> int:
-        """Take the replies of the running statement, and send their rows up to the limit.
-
-        Returns how many were sent.
-        """
-        sent = waiting_bytes = 0
+    async def _receive(self, portal: Portal, max_rows: int, is_simple: bool = False) -> None:
+        """Take the replies of the running statement, send their rows up to the limit, and say how it has ended."""
+        session, sent = self._session, 0
         while True:
             try:
-                reply = await self._session.next_reply()
+                while (reply := session.take_reply()) is None:
+                    await session.driver.wait()
             except StatementFailed as failed:
                 raise failed.in_protocol(is_simple=is_simple) from None
-            if reply.columns and lacks_types(reply.columns) and reply.is_final:
-                reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
             try:
-                if reply.columns is not None or portal.tells_columns:
-                    self._tell_of_columns(portal, reply, is_simple=is_simple)
+                if reply.columns:
+                    if (found := shape(reply.columns, portal.formats)).lacks_types and reply.is_final:
+                        reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
+                        found = shape(reply.columns or (), portal.formats)
+                    self._take_columns(portal, reply.columns or (), found)
+                elif portal.tells_columns:
+                    self._tell_without_columns(portal, reply, is_simple)
                 if rows := reply.rows:
                     if max_rows and len(rows) > max_rows - sent:
-                        waiting_bytes += self._keep_rows(portal, rows[max_rows - sent :])
-                        rows = rows[: max_rows - sent]
+                        rows = self._keep_rows(portal, rows, max_rows - sent)
                     if has_long_value(rows):
                         await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, rows[0])))
                     else:
                         self._exchange.replies += data_rows(portal.encoders, rows)
                     sent += len(rows)
             except MyNodeError as error:
-                self._session.check_unsent(reply, error)
+                session.check_unsent(reply, error)
                 raise
             if (completion := reply.completion) is not None:
-                portal.is_open = (is_portal := completion.tag.startswith("PORTAL")) and 0 < max_rows == sent
-                if not portal.is_open:
-                    portal.completion = _without_portal(completion) if is_portal else completion
-                    portal.parameters, portal.kept_bytes = (), ENTRY_BYTES
-                return sent
-            if max_rows and sent == max_rows and not (portal.is_open or self._session.is_in_transaction):
-                await self._session.pass_over()
-                return sent
-            if waiting_bytes > MAX_QUERY_BYTES:
-                await self._session.pass_over()
-                raise QueryMemoryError(
-                    "the rows of a suspended portal do not fit into memory", hint="Execute it without a row limit."
-                )
-            await self._exchange.flush_if_large()
+                if (max_rows or portal.is_open) and completion.tag.startswith("PORTAL"):
+                    portal.is_open = 0 < max_rows == sent
+                    completion = None if portal.is_open else _without_portal(completion)
+                if completion is not None:
+                    portal.completion, portal.parameters, portal.kept_bytes = completion, (), ENTRY_BYTES
+                    if completion.counts:  # It is bulk, which `_run_in_bulk` reports.
+                        return None
+                return self._complete(portal, sent, max_rows)
+            if await self._stops_early(portal, is_at_limit=0 < max_rows == sent):
+                return self._complete(portal, sent, max_rows)
+
+    async def _stops_early(self, portal: Portal, *, is_at_limit: bool) -> bool:
+        """After a part of a result: whether the client can fetch no further rows."""
+        if is_at_limit and not (portal.is_open or self._session.is_in_transaction):
+            await self._session.pass_over()
+            return True
+        if portal.row_bytes - _ROW_BYTES * len(portal.rows or ()) > MAX_QUERY_BYTES:
+            await self._session.pass_over()
+            raise QueryMemoryError(
+                "the rows of a suspended portal do not fit into memory", hint="Execute it without a row limit."
+            )
+        await self._exchange.flush_if_large()
+        return False
 
     async def _with_types(self, statement: Statement, columns: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
         """The columns of a write outside a transaction, with the types that its stored outcome only names.
@@ -333,33 +341,33 @@ class Portals:
         return with_types(columns, described)
 
     @staticmethod
-    def _keep_rows(portal: Portal, rows: Sequence[Row]) -> int:
-        """These are beyond the limit. Returns their size."""
-        messages = [data_rows(portal.encoders, (row,)) for row in rows]
+    def _keep_rows(portal: Portal, rows: Sequence[Row], wanted: int) -> Sequence[Row]:
+        """Returns so many rows. The others are beyond the limit."""
+        messages = [data_rows(portal.encoders, (row,)) for row in rows[wanted:]]
         portal.rows = portal.rows or deque()
         portal.rows += messages
-        portal.row_bytes += (size_bytes := sum(map(len, messages))) + _ROW_BYTES * len(messages)
-        return size_bytes
+        portal.row_bytes += sum(map(len, messages)) + _ROW_BYTES * len(messages)
+        return rows[:wanted]
 
-    def _tell_of_columns(self, portal: Portal, reply: StatementReply, *, is_simple: bool) -> None:
-        if reply.columns is not None:
-            self._take_columns(portal, reply.columns, is_simple=is_simple)
-        elif reply.rows or (reply.completion is not None and _has_no_columns(portal, reply.completion)):
+    def _tell_without_columns(self, portal: Portal, reply: StatementReply, is_simple: bool) -> None:
+        if reply.rows or (reply.completion is not None and _has_no_columns(portal, reply.completion)):
             portal.tells_columns = False
             self._exchange.replies += replies.columns([])
         elif reply.completion is not None:
-            self._take_columns(portal, (), is_simple=is_simple)
+            self._take_no_columns(portal, is_simple)
 
-    def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], *, is_simple: bool) -> None:
-        if not portal.tells_columns:
-            if (known := portal.statement.known_columns) and known is not columns:
-                check_columns(known, columns)
-            portal.encoders = shape(columns, portal.formats)[1]
-            return
-        portal.tells_columns = False
-        portal.statement.known_columns = columns
-        if columns or not is_simple:
-            portal.encoders = self.tell_columns(columns, portal.formats)
+    def _take_no_columns(self, portal: Portal, is_simple: bool) -> None:
+        if portal.tells_columns:
+            portal.tells_columns, portal.statement.known_columns = False, ()
+            self._exchange.replies += b"" if is_simple else replies.NO_ROWS
+
+    def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], found: Shape) -> None:
+        if portal.tells_columns:
+            portal.tells_columns, portal.statement.known_columns = False, columns
+            self._exchange.replies += found.described
+        elif (known := portal.statement.known_columns) and known is not columns:
+            check_columns(known, columns)
+        portal.encoders = found.encoders
 
 
 def _bulk_of(ahead: tuple[Portal, bytearray]) -> object:

@@ -23,11 +23,12 @@ from itertools import product
 from struct import Struct, unpack_from
 from struct import error as struct_error
 from sys import maxsize
-from typing import Final, TypeAlias
+from typing import Any, Final, TypeAlias
 
 from mynode.base.caches import cached
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.frozen import Frozen
+from mynode.base.invariant import unreachable
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, PORTION
 from mynode.base.sql_errors import CharacterNotInRepertoireError, ProgramLimitExceededError
 
@@ -47,7 +48,7 @@ _UINT16: Final = Struct("!H")
 _HEADER: Final = Struct("!Bi").unpack_from
 _LENGTH: Final = _INT32.unpack_from
 _BIND: Final = ord("B")
-_USUAL_BYTES: Final = 29
+_ENDING_BYTES: Final = 31
 
 
 # --- what opens a connection -----------------------------------------------------------------------------------------
@@ -119,6 +120,10 @@ class Bind(Frozen):
     result_formats: tuple[int, ...]
 
 
+class LongBind(Bind):
+    """A `Bind` whose values take long to decode."""
+
+
 class Describe(Frozen):
     """Asks for the columns of a portal, or for the parameters and columns of a prepared statement."""
 
@@ -127,10 +132,15 @@ class Describe(Frozen):
 
 
 class Execute(Frozen):
-    """Runs a portal, or continues it. `max_rows` 0 means all rows."""
+    """Runs a portal, or continues it. `max_rows` 0 means all rows.
+
+    Attributes:
+        describes: whether a `Describe` of the portal has arrived just before it. Its columns then come with its rows.
+    """
 
     portal: str
     max_rows: int
+    describes: bool = False
 
 
 class Close(Frozen):
@@ -229,11 +239,11 @@ class RequestReader:
     is never collected: it is dropped as it arrives, or passed on in pieces if it is the data of a COPY.
     """
 
-    __slots__ = ("_is_copy_data", "_max_bytes", "_missing_bytes", "buffer")
+    __slots__ = ("_is_copy_data", "_max_bytes", "_missing_bytes", "_usual_bytes", "buffer")
 
     def __init__(self, max_bytes: int = MAX_MESSAGE_BYTES) -> None:
         self.buffer = bytearray()
-        self._max_bytes = max_bytes
+        self._max_bytes, self._usual_bytes = max_bytes, min(max_bytes, LONG_BYTES)
         self._missing_bytes = 0
         """How much of a request that is too long has not been read yet."""
         self._is_copy_data = False
@@ -283,6 +293,7 @@ class RequestReader:
         """The complete requests in the buffer and in the bytes that have `arrived` since, up to about `most`.
 
         A long or invalid request comes alone, so call this again while the `buffer` has more.
+
         Raises `SynchronizationLostError` if the buffered bytes cannot be the start of a request.
         """
         data: bytes | bytearray = arrived
@@ -292,18 +303,22 @@ class RequestReader:
             self.buffer += arrived
             data, start = self.buffer, self._take_missing(found)
         while (left := len(data) - start) >= 5 and len(found) < most:
-            if left <= _USUAL_BYTES and (usual := _USUAL.get(bytes(data[start:]))) is not None:
-                found += usual
-                start += left
-                break
             kind, length = _HEADER(data, start)
-            if not (4 <= length < left and length <= LONG_BYTES and length <= self._max_bytes and kind in _PARSERS):
+            if not (4 <= length < left and length <= self._usual_bytes and kind in _PARSERS):
                 self._keep_rest(data, start)
                 return found or self._read_unusual(kind, length)
-            # A memoryview avoids copying a large body, but is slower for a small one.
-            body = bytes((data if length <= PORTION else memoryview(data))[start + 5 : start + 1 + length])
-            found.append(_parse(kind, body))
-            start += 1 + length
+            end = start + 1 + length
+            if data is arrived and length <= PORTION:
+                request = _parse(kind, arrived[start + 5 : end])
+                if kind == _BIND and left - length < _ENDING_BYTES and (ending := _ENDINGS.get(arrived[end:])):
+                    return [*found, request, *ending]
+            else:
+                request = _parse(kind, bytes(memoryview(data)[start + 5 : end]))
+            if type(request) is Execute and found and found[-1] == Describe(True, request.portal):
+                found[-1] = Execute(request.portal, request.max_rows, True)
+            else:
+                found.append(request)
+            start = end
         if start < len(data) or data is self.buffer:
             self._keep_rest(data, start)
         return found
@@ -380,15 +395,22 @@ def _parse_opening(code: int, body: bytes) -> Opening:
 
 def _parse(kind: int, body: bytes | bytearray) -> Request:
     try:
-        if kind == _BIND:
-            return _parse_bind(body)
-        request = _PARSERS[kind](fields := _Fields(body))
-        fields.end()
+        if kind != _BIND:
+            request = _PARSERS[kind](fields := _Fields(body))
+            fields.end()
+            return request
+        # From one run of a statement to the next, only its values differ. So the bytes around them are read once.
+        at = body.index(0, body.index(0) + 1) + 1
+        at += 4 + 2 * (body[at] << 8 | body[at + 1])
+        if len(body) > PORTION:
+            return _long_bind(body, at)
+        portal, statement, formats, count = _before_values(body[:at])
+        values, at = _values(body, at, count) if count else ((), at)
+        return Bind(portal, statement, formats, values, _after_values(body[at:]))
     except struct_error, ValueError, IndexError:
         return Malformed(ProtocolViolationError("insufficient data left in message"), kind in b"QF")
     except MyNodeError as error:
         return Malformed(error.with_traceback(None), kind in b"QF")
-    return request
 
 
 class _Fields:
@@ -431,7 +453,7 @@ class _Fields:
     def values(self) -> tuple[bytes | None, ...]:
         """Reads a count, and this many values."""
         count = self.count()
-        found, self._at = _values(self._body, self._at, count)
+        found, self._at = _long_values(self._body, self._at, count)
         return found
 
     def rest(self) -> bytes:
@@ -466,27 +488,33 @@ def _formats(formats: Sequence[int]) -> tuple[int, ...]:
     return tuple(formats)
 
 
-def _values(body: bytes | bytearray, at: int, count: int) -> tuple[tuple[bytes | None, ...], int]:
+def _values(body: Any, at: int, count: int) -> tuple[tuple[Any, ...], int]:
     """So many values, and where they end. Each has a length and its bytes. The length -1 is NULL."""
-    parts = body if type(body) is bytes else memoryview(body)
-    found: list[bytes | None] = []
+    found = []
     for _ in range(count):
-        if (length := _LENGTH(body, at)[0]) < -1:
+        (length,) = _LENGTH(body, at)
+        if length >= 0:
+            found.append(body[at + 4 : (at := at + 4 + length)])
+        elif length == -1:
+            found.append(None)
+            at += 4
+        else:
             raise ValueError("a value with a negative length")
-        found.append(None if length < 0 else bytes(parts[at + 4 : at + 4 + length]))
-        at += 4 + max(length, 0)
-    if at > len(body):
-        raise ValueError("a value longer than its message")
     return tuple(found), at
 
 
-def _parse_bind(body: bytes | bytearray) -> Bind:
-    """From one run of a statement to the next, only its values differ. So the bytes around them are read once."""
-    at = body.index(0, body.index(0) + 1) + 1
-    at += 4 + 2 * (body[at] << 8 | body[at + 1])
+def _long_values(body: bytes | bytearray, at: int, count: int) -> tuple[tuple[bytes | None, ...], int]:
+    """Like `_values`, but each value is copied only once. Raises `ValueError` for one that ends after the body."""
+    views, at = _values(memoryview(body), at, count)
+    if at > len(body):
+        raise ValueError("a value longer than its message")
+    return tuple([None if each is None else bytes(each) for each in views]), at
+
+
+def _long_bind(body: bytes | bytearray, at: int) -> LongBind:
     portal, statement, formats, count = _before_values(bytes(body[:at]))
-    values, at = _values(body, at, count)
-    return Bind(portal, statement, formats, values, _after_values(bytes(body[at:])))
+    values, at = _long_values(body, at, count)
+    return LongBind(portal, statement, formats, values, _after_values(bytes(body[at:])))
 
 
 @cached(3, len)
@@ -519,7 +547,7 @@ _OID: Final = Struct("!I")
 _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("Q"): lambda fields: Query(fields.text()),
     ord("P"): _parse_parse,
-    ord("B"): lambda fields: _parse_bind(fields.rest()),
+    ord("B"): lambda _: unreachable("`_parse` reads it"),
     ord("D"): lambda fields: Describe(fields.is_portal(), fields.text()),
     ord("E"): lambda fields: Execute(fields.text(), max(0, fields.int32())),
     ord("C"): lambda fields: Close(fields.is_portal(), fields.text()),
@@ -532,7 +560,7 @@ _PARSERS: Final[Mapping[int, Callable[[_Fields], Request]]] = {
     ord("p"): lambda fields: Password(fields.rest()),
     ord("X"): lambda _: Terminate(),
 }
-_USUAL: Final[dict[bytes, list[Request]]] = {}
+_ENDINGS: Final[dict[bytes, list[Request]]] = {}
 """What follows the `Bind` of most statements: perhaps `Describe`, `Execute`, perhaps `Close`, and `Sync`."""
 for _ending in product(
     (b"", b"D\0\0\0\6P\0"),
@@ -540,4 +568,4 @@ for _ending in product(
     (b"", b"C\0\0\0\6P\0"),
     (b"S\0\0\0\4",),
 ):
-    _USUAL[b"".join(_ending)] = RequestReader().requests(b"".join(_ending))
+    _ENDINGS[b"".join(_ending)] = RequestReader().requests(b"".join(_ending))

@@ -238,7 +238,7 @@ class ProtocolServer(ABC):
         finally:
             session.close()
             if exchange is not None:
-                exchange.unasked = None
+                exchange.tell_unasked(None)
                 if why is _TERMINATED and session.ended and session.ended.sqlstate != why.sqlstate:
                     why = session.ended
                 if why is not None:

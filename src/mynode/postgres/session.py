@@ -35,6 +35,7 @@ from mynode.base.sql_errors import NoActiveTransactionError, ParameterCountError
 from mynode.loop.driver import Driver
 from mynode.postgres.long_work import in_turns
 from mynode.session.api import (
+    NO_TIMEOUT_MS,
     CancelRequest,
     ColumnInfo,
     ErrorInfo,
@@ -56,9 +57,6 @@ from mynode.values.styles import Styles, use_styles
 from mynode.values.time_zones import setting_zone, use_session_zone
 
 log = Log(__name__)
-
-NO_TIMEOUT_MS: Final = 2**31 - 1
-"""PostgreSQL's clients have no timeout of their own: `statement_timeout` decides."""
 
 
 class StatementFailed(Exception):
@@ -215,15 +213,14 @@ class PostgresSession:
         self,
         sql: str,
         parameters: Row = (),
-        *,
-        more: tuple[Row, ...] = (),
-        declared: TypeNames | None = None,
-        portal: Portal | None = None,
         types: TypeNames = (),
         known_columns: tuple[ColumnInfo, ...] = (),
-        at_start: bool = False,
         takes_records: bool = False,
+        portal: Portal | None = None,
+        more: tuple[Row, ...] = (),
         is_bulk: bool = False,
+        declared: TypeNames | None = None,
+        at_start: bool = False,
     ) -> None:
         """Send a statement to the session.
 
@@ -238,17 +235,17 @@ class PostgresSession:
             runs_ahead, known_columns, at_start, takes_records, is_bulk,
         ))  # fmt: skip
 
-    async def next_reply(self) -> StatementReply:
-        """The next reply to the statement.
+    def take_reply(self) -> StatementReply | None:
+        """The next reply to the statement, if it has arrived. Otherwise it will wake the `driver`.
 
         Raises:
             StatementFailed: the final reply is an error.
             ShuttingDownError: the node is stopping. No more replies follow.
         """
-        while not self._replies:
+        if not self._replies:
             if self.connection.is_closed:
                 raise ShuttingDownError.of_node()
-            await self.driver.wait()
+            return None
         reply = self.connection.take()
         if reply.transaction is not None:
             self._answered, self._status = reply.sequence, reply.transaction
@@ -258,6 +255,12 @@ class PostgresSession:
         if (settings := reply.reported or _AT_FIRST) is not self._settings:
             self._follow(settings)
         return reply if reply.error is None else self._checked(reply)
+
+    async def next_reply(self) -> StatementReply:
+        """Wait for the result of `take_reply`."""
+        while (reply := self.take_reply()) is None:
+            await self.driver.wait()
+        return reply
 
     def _checked(self, reply: StatementReply) -> StatementReply:
         if reply.error is None:

@@ -22,6 +22,7 @@ from functools import partial
 from typing import Final, Protocol
 
 import msgpack
+from msgspec import Struct
 
 from mynode.base.invariant import unreachable
 from mynode.base.limits import COUNTERS_IN_MEMORY, FIRST_COUNTER_BLOCK, LARGEST_COUNTER_BLOCK
@@ -135,7 +136,7 @@ class _Spare:
                 self._source.give_back(ReturnNumbers(counter, Grant(run.next, run.left, run.block)))
 
 
-class Numbers:
+class Numbers(Struct, eq=False):
     """The numbers that one execution of a statement takes.
 
     Attributes:
@@ -143,15 +144,13 @@ class Numbers:
             end.
     """
 
-    __slots__ = ("_own", "_pool", "_rows", "_taken", "_tape", "last")
-
-    def __init__(self, pool: NumberPool, last: dict[int, int] | None = None, tape: Tape | None = None) -> None:
-        self._pool, self._tape = pool, tape
-        self._taken: list[tuple[int, Grant]] = []
-        self._own: tuple[WriteSet, dict[bytes, bytes]] | None = None
-        """The records of the transaction's own counters before this execution."""
-        self._rows = 0
-        self.last = {} if last is None else last
+    _pool: NumberPool
+    last: dict[int, int] = {}
+    _tape: Tape | None = None
+    _taken: list[tuple[int, Grant]] = []
+    _own: tuple[WriteSet, dict[bytes, bytes]] | None = None
+    """The records of the transaction's own counters before this execution."""
+    _rows: int = 0
 
     def for_rows[*Arguments, T](self, count: int, compute: Callable[[*Arguments], T], *arguments: *Arguments) -> T:
         """The result of `compute`, which will take at least this many numbers from each sequence that it uses."""

@@ -22,6 +22,9 @@ from mynode.values.types import TEXT, TEXTS, SqlType
 from mynode.values.types import Row as Row
 from mynode.values.types import Value as Value
 
+NO_TIMEOUT_MS: Final = 2**31 - 1
+"""For a client without a timeout of its own, as those of PostgreSQL: `statement_timeout` decides."""
+
 
 class Portal(Frozen):
     """Asks for the rows of a query in portions, one for each request. The command tag is PORTAL and the number of rows.

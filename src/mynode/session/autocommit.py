@@ -67,7 +67,7 @@ from mynode.session.effects import OpenFreshView, OpenView
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.state_changes import changes_of, with_changes
-from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view
+from mynode.session.steps import SNAPSHOT, Steps, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine.engine import ParsedStatement
 from mynode.sql.runtime.result import Notice
@@ -148,26 +148,31 @@ class Autocommit:
         self._runner = runner
         self._random = random
 
-    def read(self, request: StatementRequest, parsed: ParsedStatement) -> Steps[None]:
-        """Run a query on a fresh view, or on the past one that its AS OF SYSTEM TIME names."""
+    def read(self, request: StatementRequest, parsed: ParsedStatement, view: ReadView | None = None) -> Steps[None]:
+        """Run a query on a fresh view, which may be given, or on the past one that its AS OF SYSTEM TIME names."""
         runner = reader = self._runner
-        view = yield from runner.snapshot()
-        now = runner.time_of(request)
+        if view is None:
+            view = yield from open_view(SNAPSHOT)
+        if request.draws is None:
+            now = runner.now()
+        else:
+            view, now = runner.snapshot(view), runner.time_of(request)
         if request.is_retry and stored_outcome(view, runner.session_id, request.sequence) is not None:
             return (yield from self.write(request, parsed))  # It has written, whatever its functions would do now.
         if (when := as_of(parsed)) is not None:
             newest, view = view, old_views.view_as_of(view, when, now)
             reader = runner.for_past(view, newest)
-        transaction = runner.transaction(view, record_reads=False)
+        transaction = runner.transaction(view, False)
         try:
-            request = runner.with_arguments(request, transaction)
+            if runner.late_arguments is not None:
+                request = runner.with_arguments(request, transaction)
             bound = reader.bound(request, parsed, transaction)
         except SqlError:
             if not (request.is_retry and self._may_write(parsed)):
                 raise
             return (yield from self.write(request, parsed, is_fresh=True))  # It keeps an older attempt from committing.
         if bound.prepared.is_read_only or not self._may_write(parsed):
-            yield from reader.stream(request, bound, transaction, now)
+            yield from reader.send_rows(request, reader.first_rows(request, bound, transaction, now))
         elif request.is_retry or not (yield from self._with_routines(request, parsed, transaction, now)):
             yield from self.write(request, parsed, is_fresh=True)
 

@@ -75,7 +75,7 @@ from mynode.session.batch_messages import BatchAnswer, BatchedCommit, BatchedSta
 from mynode.session.data import SessionData
 from mynode.session.explicit import ENCODED_COMMIT
 from mynode.session.host import Host
-from mynode.session.plans import CHANGES, Found, KnownPlans, Plans
+from mynode.session.plans import CHANGES, Bound, KnownPlans, Plans
 from mynode.session.steps import WriteResult, encode_result
 from mynode.sql.engine.engine import SqlEngine
 from mynode.sql.runtime.context import Execution, ExecutionContext
@@ -157,16 +157,17 @@ class Batches:
 
         Raises the statement's `SqlError`, or any other `MyNodeError` if it is not short.
         """
-        plan, values, general = self._plan(job, data, transaction)
-        prepared, most_bytes = plan.prepared, transaction.writes.size_bytes + SHORT_WRITES_BYTES
+        plan = self._plan(job, data, transaction)
+        prepared, values, general = plan.prepared, plan.parameters, plan.general
+        most_bytes = transaction.writes.size_bytes + SHORT_WRITES_BYTES
         if prepared.columns and any(map(_is_lossy, prepared.column_types)):
             raise NeedsSessionError("a batch answers with the stored outcome")
         if job.known_columns:
             check_columns(job.known_columns, prepared.columns)
-        transaction.rely_on(plan.records)
+        transaction.rely_on(plan.records or ())
         settings, rows = settings_for_attempts(data), list[Row]()
         context = ExecutionContext(
-            transaction, values, now, self._random, self._now, numbers=numbers, settings=settings, attempt="write"
+            transaction, values, now, self._random, self._now, numbers, settings, attempt="write"
         )
         try:
             completion = _collect(prepared.run_again(context), rows)
@@ -180,17 +181,15 @@ class Batches:
             raise NeedsSessionError("the statement writes too much")
         return WriteResult(completion, prepared.columns, rows)
 
-    def _plan(self, job: BatchedStatement, data: SessionData, transaction: Transaction) -> Found:
+    def _plan(self, job: BatchedStatement, data: SessionData, transaction: Transaction) -> Bound:
         plans, types, meaning = self._plans, job.parameter_types, data.meaning()
         values = msgpack.unpackb(job.parameters, use_list=False, ext_hook=unpack_value)
-        found = plans.find(job.sql, values, types, meaning)
-        if found is None or not plans.holds(found[0], transaction):
+        if (found := plans.find(job.sql, values, types, meaning, transaction)) is None:
             parsed = self._engine.parse(job.sql)
             if not isinstance(parsed.ast, (*CHANGES, ast.Query)):
                 raise NeedsSessionError("the statement is neither a query nor a change of rows")
             plans.prepare(parsed, transaction, values, types, meaning)
-            found = plans.find(job.sql, values, types, meaning)
-            if found is None or not plans.holds(found[0], transaction):
+            if (found := plans.find(job.sql, values, types, meaning, transaction)) is None:
                 raise NeedsSessionError("its plan cannot be shared")
         return found
 

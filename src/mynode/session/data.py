@@ -187,6 +187,7 @@ class SessionData:
         trace: the notes about the last traced statement.
         roaming: given if the session can go on at another node.
         tape: that of `roaming`.
+        adopted: the state for which `adopt` was last called, unless its variables have changed since.
         own_names: the application's settings that were ever set. After RESET they are empty, but they still exist.
     """
 
@@ -199,6 +200,7 @@ class SessionData:
         "_others",
         "_variables",
         "_variables_of",
+        "adopted",
         "advisory",
         "backend",
         "block",
@@ -253,6 +255,7 @@ class SessionData:
         self._variables = copy_context()
         self._variables_of: Effective | None = None
         self._meaning: object = None
+        self.adopted: SessionState | None = None
 
     def set_variables(self) -> None:
         """Set the context variables through which the SQL engine sees the session's settings."""
@@ -285,6 +288,12 @@ class SessionData:
                 (*names, effective.has_row_security, self.time_zone, self.interval_style, effective.styles)
             )
         return self._variables
+
+    def adopt(self) -> Context:
+        """Work out what the state means for the next statements. Returns the `variables`."""
+        self.adopted, effective = self.state, self.state.settings.effective
+        self.limit_ms, self.locks.timeout_ms = effective.statement_timeout_ms, effective.lock_timeout_ms
+        return self.variables()
 
     def meaning(self) -> object:
         """A token for the settings on which plans and privileges depend; None if they changed after `variables`."""
@@ -334,7 +343,7 @@ class SessionData:
 
     def use_temporary(self, schema: str | None) -> None:
         """This is the schema of the session's temporary tables."""
-        self.temporary, self._variables_of = schema, None
+        self.temporary, self._variables_of, self.adopted = schema, None, None
 
     def unlock_all(self) -> None:
         """See `AdvisoryLocks.unlock_all`."""
@@ -404,7 +413,7 @@ class SessionData:
         """Give up the temporary schema. Unless DISCARD has dropped it, the sweeper does."""
         if self.temporary is not None:
             self.discarded.append(self.temporary)
-            self.temporary = self._variables_of = None
+            self.temporary = self._variables_of = self.adopted = None
         if self.block is None:
             self._leave_discarded()
 
@@ -418,7 +427,7 @@ class SessionData:
     def undo_discard(self, kept: int = 0) -> None:
         """Get back the temporary tables of all but the first so many `discarded`."""
         if len(self.discarded) > kept:
-            self.temporary, self._variables_of = self.discarded[kept], None
+            self.use_temporary(self.discarded[kept])
             del self.discarded[kept:]
 
     @property

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from typing import TypeAlias
+from typing import Any, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId
@@ -63,4 +63,4 @@ class Emit(Frozen):
 SessionEffect: TypeAlias = (
     OpenView | OpenFreshView | Lock | Propose | RunInBatch | Limit | Backoff | CollectMarks | Emit
 )
-Answer: TypeAlias = object
+Answer: TypeAlias = Any

@@ -28,6 +28,7 @@ from mynode.base.sql_errors import (
 )
 from mynode.machine.outcomes import Committed, Conflicted, Refused, is_forgotten, stored_outcome
 from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
 from mynode.session import group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
 from mynode.session.effects import Backoff, CopyLimit, Emit, OpenView
@@ -47,6 +48,7 @@ BEGUN: Final = WriteResult(Completion("BEGIN", -1))
 COMMITTED: Final = WriteResult(Completion("COMMIT", -1))
 ROLLED_BACK: Final = WriteResult(Completion("ROLLBACK", -1))
 ENCODED_COMMIT: Final = encode_result(COMMITTED)
+_OPEN: Final = TransactionStatus.OPEN
 _RUN_AGAIN: Final = "Run the whole transaction again; it may then succeed."
 _ACTIVE: Final = "there is already a transaction in progress"
 _NOT_ACTIVE: Final = "there is no transaction in progress"
@@ -62,20 +64,31 @@ class ExplicitTransactions:
         self._runner = runner
         self._data = runner.data
 
-    def run(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> Steps[None]:
-        """Run a statement in the open transaction."""
-        block.check_may_run(parsed)
-        refuse_as_of(parsed)
-        runner = self._runner
-        coordinator = yield from runner.opened(block, takes_snapshot=type(parsed.ast) is not ast.LockTable)
+    def run(
+        self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock, view: ReadView | None = None
+    ) -> Steps[None]:
+        """Run a statement in the open transaction. If that needs a fresh view, the view may be given."""
+        runner, kind = self._runner, type(parsed.ast)
+        if block.is_read_only or block.status is not _OPEN:
+            block.check_may_run(parsed)
+        if kind is ast.Query:
+            refuse_as_of(parsed)
+        if view is None or self._data.advisory.is_granted:
+            coordinator = yield from runner.opened(block, view, takes_snapshot=kind is not ast.LockTable)
+        else:
+            coordinator = runner.opened_on(block, view if request.draws is None else runner.snapshot(view))
         if block.deferral.is_copying and (done := (yield from self._copy(request, parsed, block, coordinator))):
             yield runner.done(request, WriteResult(done), coordinator.transaction.version)
             return
-        if parsed.is_read_only and type(parsed.ast) is not ast.SetConstraints:
-            bound = runner.bound(request, parsed, coordinator.transaction)
-            if bound.prepared.is_read_only and not block.may_meet_lock(bound.prepared):
-                return (yield from runner.stream(request, bound, coordinator.transaction, block.now))
-        result = yield from self.locked(coordinator, parsed, partial(runner.collect, request, parsed, block.now))
+        if parsed.is_read_only and kind is not ast.SetConstraints:
+            transaction = coordinator.transaction
+            prepared = (bound := runner.bound(request, parsed, transaction)).prepared
+            if prepared.is_read_only and not (prepared.reaches_further and block.may_meet_lock(prepared)):
+                return (yield from runner.send_rows(request, runner.first_rows(request, bound, transaction, block.now)))
+        try:
+            result = yield from runner.locked(coordinator, partial(runner.collect, request, parsed, block.now))
+        except DeadlockError as error:
+            raise _of_statement(error, parsed, coordinator) from None
         yield from runner.send_collected(request, coordinator.transaction.version, result)
 
     def _copy(
@@ -100,9 +113,7 @@ class ExplicitTransactions:
         try:
             return (yield from self._runner.locked(coordinator, work))
         except DeadlockError as error:
-            if isinstance(parsed.ast, (ast.Query, ast.LockTable)):
-                raise
-            raise _of_write(error, coordinator) from None
+            raise _of_statement(error, parsed, coordinator) from None
 
     def control(self, request: StatementRequest, control: ast.TransactionControl) -> Steps[None]:
         """Run BEGIN, COMMIT, ROLLBACK or a savepoint statement. For warnings that can be errors, see `_in_vain`."""
@@ -342,6 +353,10 @@ def _lost_conflict(level: Level, *, is_too_old: bool = False) -> SerializationFa
     if level is Level.SERIALIZABLE:
         return serialization_failure(level, "read/write dependencies among transactions")
     return serialization_failure(level)
+
+
+def _of_statement(deadlock: DeadlockError, parsed: ParsedStatement, coordinator: Coordinator) -> SqlError:
+    return deadlock if isinstance(parsed.ast, (ast.Query, ast.LockTable)) else _of_write(deadlock, coordinator)
 
 
 def _of_write(deadlock: DeadlockError, coordinator: Coordinator) -> SerializationFailureError:

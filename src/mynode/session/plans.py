@@ -8,11 +8,12 @@ found to be valid. Sessions with the same settings share their plans.
 from __future__ import annotations
 
 from contextlib import suppress
-from typing import Final, TypeAlias
+from typing import Final
 
 from msgspec import Struct
 
 from mynode.base.caches import Cache
+from mynode.base.frozen import Frozen
 from mynode.base.limits import SHORT_QUERY_CHARS
 from mynode.base.sql_errors import SqlError
 from mynode.mvcc.keyspace import DatabaseId
@@ -58,8 +59,24 @@ class KnownPlans:
         self.catalogs: dict[DatabaseId, CatalogVersion] = {}
 
 
-Found: TypeAlias = tuple[Plan, Row, General | None]
-"""A plan, the values of its parameters, and the general statement if these include the literals of the text."""
+class Bound(Frozen):
+    """A plan that holds in its transaction, with the values of its parameters.
+
+    Attributes:
+        general: given if these include the literals of the text.
+        records: for a known plan, `Plan.records`.
+    """
+
+    prepared: PreparedStatement
+    parameters: Row
+    general: General | None = None
+    records: tuple[bytes, ...] | None = None
+
+    def for_client(self, types: TypeNames) -> PreparedStatement:
+        """The plan as one that takes only the client's parameters, which have these types."""
+        if self.general is None:
+            return self.prepared
+        return self.prepared.completed_by(self.general, self.parameters, types)
 
 
 class Plans:
@@ -72,31 +89,38 @@ class Plans:
         self._known, self._catalogs = known.cache, known.catalogs
 
     def find(
-        self, sql: str, values: Row, types: TypeNames, meaning: object, parsed: ParsedStatement | None = None
-    ) -> Found | None:
-        """The known plan for these parameters, if there is one. It may only run in a transaction in which it `holds`.
+        self,
+        sql: str,
+        values: Row,
+        types: TypeNames,
+        meaning: object,
+        transaction: Transaction,
+        parsed: ParsedStatement | None = None,
+    ) -> Bound | None:
+        """The known plan for these parameters, if there is one that is valid in the transaction.
 
-        This takes little time, even less if the text has been `parsed`, and raises nothing.
+        This takes little time, even less if the text has been `parsed`, and raises nothing. It checks no literals.
         """
-        if len(sql) > SHORT_QUERY_CHARS:
+        general = None
+        if (plan := self._known.get((sql, meaning))) is None:
+            if len(sql) > SHORT_QUERY_CHARS:
+                return None
+            general = self._engine.general_of(sql) if parsed is None else parsed.general
+            if general is None or len(values) != general.given:
+                return None
+            if (plan := self._known.get((general.text, meaning))) is None or not plan.prepared.suits(general):
+                return None
+            values, types = general.all_values(values), general.all_types(types)
+        if plan.database != transaction.database or not plan.prepared.accepts(values, types):
             return None
-        if (plan := self._known.get((sql, meaning))) is not None:
-            return (plan, values, None) if plan.prepared.accepts(values, types) else None
-        general = self._engine.general_of(sql) if parsed is None else parsed.general
-        if general is None or len(values) != general.given:
+        if (transaction.writes.values or transaction.rights is not None) and not _is_shared(transaction):
             return None
-        if (plan := self._known.get((general.text, meaning))) is None or not plan.prepared.suits(general):
+        if transaction.version not in plan.valid and not self._still_holds(plan, transaction):
             return None
-        values = general.all_values(values)
-        return (plan, values, general) if plan.prepared.accepts(values, general.all_types(types)) else None
+        return Bound(plan.prepared, values, general, plan.records)
 
-    def holds(self, plan: Plan, transaction: Transaction) -> bool:
-        """Whether the plan is valid in this transaction."""
-        if plan.database != transaction.database or not _is_shared(transaction):
-            return False
-        if transaction.version in plan.valid:
-            return True
-        if plan.catalog != self._engine.catalog(transaction).version:
+    def _still_holds(self, plan: Plan, transaction: Transaction) -> bool:
+        if plan.catalog != self._engine.committed_catalog(transaction).version:
             return False
         if not plan.prepared.assumptions.still_hold(transaction):
             return False

@@ -6,7 +6,7 @@ commits. All of them use a `Runner` for the statement itself.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from contextlib import suppress
 from contextvars import copy_context
 from copy import copy
@@ -39,6 +39,7 @@ from mynode.mvcc.keyspace import CATALOG
 from mynode.mvcc.locks import Locks
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
+from mynode.mvcc.writeset import WriteSet
 from mynode.relation.catalog import changes_catalog, read_catalog
 from mynode.relation.counters import Numbers
 from mynode.relation.database_names import FIRST_NAME
@@ -59,6 +60,7 @@ from mynode.session.api import (
     StatementReply,
     StatementRequest,
     TransactionStatus,
+    TypeNames,
     check_columns,
 )
 from mynode.session.attempts import NeedsSessionError, settings_for_attempts
@@ -66,8 +68,9 @@ from mynode.session.backends import LOCKS_LOST
 from mynode.session.cursors import query_of
 from mynode.session.data import SessionData
 from mynode.session.effects import Emit, OpenFreshView
-from mynode.session.plans import Found, KnownPlans, Plans
+from mynode.session.plans import Bound, KnownPlans, Plans
 from mynode.session.settings import DATABASE, shown_columns
+from mynode.session.state import SessionState
 from mynode.session.state_changes import split_changes
 from mynode.session.steps import (
     SNAPSHOT,
@@ -87,7 +90,6 @@ from mynode.sql.engine.engine import ParsedStatement, PreparedStatement, SqlEngi
 from mynode.sql.execution.output import KeptBatches
 from mynode.sql.runtime.context import Execution, ExecutionContext, Export, in_batches, map_batches, popped
 from mynode.sql.syntax import ast
-from mynode.sql.syntax.similar import General
 from mynode.transactions.advisory import locks_lost
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
 from mynode.transactions.lock_messages import TurnedAway
@@ -141,26 +143,6 @@ class Collected(Frozen):
         return None if result.rows and len(encoded) > MAX_STORED_RESULT_BYTES else (result, encoded)
 
 
-class Bound(Frozen):
-    """A plan that holds in its transaction, with the values of its parameters.
-
-    Attributes:
-        general: given if these include the literals of the text.
-        records: for a known plan, `Plan.records`.
-    """
-
-    prepared: PreparedStatement
-    parameters: Row
-    general: General | None = None
-    records: tuple[bytes, ...] | None = None
-
-    def for_client(self, request: StatementRequest) -> PreparedStatement:
-        """The plan as one that takes only the parameters of the request."""
-        if self.general is None:
-            return self.prepared
-        return self.prepared.completed_by(self.general, self.parameters, request.parameter_types)
-
-
 class FirstRows(Struct, eq=False):
     """A query that has run for as long as its result was short. It has its `completion` if these `rows` are all."""
 
@@ -195,13 +177,16 @@ class Runner:
 
     __slots__ = (
         "_engine",
-        "_late_arguments",
         "_plans",
         "_random",
+        "_reported",
         "_sql_random",
+        "_timeout_ms",
+        "_told_state",
         "clock",
         "committed",
         "data",
+        "late_arguments",
         "now",
         "session_id",
         "submission",
@@ -229,7 +214,11 @@ class Runner:
         self.clock, self._sql_random = (
             (now, random) if data.roaming is None else (data.roaming.clock, data.roaming.random)
         )
-        self._late_arguments: tuple[int, _WithArguments] | None = None
+        self._told_state: SessionState | None = None
+        """For as long as the session has this state, its replies have no news of it, and these two fields."""
+        self._timeout_ms: int | None = None
+        self._reported: Mapping[str, str] | None = None
+        self.late_arguments: tuple[int, _WithArguments] | None = None
         """The number of an EXECUTE outside a transaction, and its arguments. They must read the statement's view."""
 
     # --- what a statement reads --------------------------------------------------------------------------------------
@@ -246,16 +235,17 @@ class Runner:
         if data.roaming is not None:
             data.roaming.enter(view.version)
 
-    def snapshot(self) -> Steps[ReadView]:
-        """The view on which a statement begins."""
-        view = yield from open_view(SNAPSHOT)
-        return view if self.data.roaming is None else self.data.roaming.snapshot(view)
+    def snapshot(self, fresh: ReadView) -> ReadView:
+        """The view on which a statement begins. Only that of a replay can differ from the fresh one."""
+        return fresh if self.data.roaming is None else self.data.roaming.snapshot(fresh)
 
-    def opened(self, block: TransactionBlock, *, takes_snapshot: bool = True) -> Steps[Coordinator]:
+    def opened(
+        self, block: TransactionBlock, fresh: ReadView | None = None, *, takes_snapshot: bool = True
+    ) -> Steps[Coordinator]:
         """The block's coordinator, with the view that its level gives to the next statement."""
         snapshot = None
         if block.needs_snapshot:
-            snapshot = yield from self.snapshot()
+            snapshot = self.snapshot(fresh or (yield from open_view(SNAPSHOT)))
         elif not self.knows_rights:
             yield from open_view(SNAPSHOT)
         if snapshot is None and block.transaction is not None and not block.holds_view:
@@ -274,7 +264,7 @@ class Runner:
         """`opened` after its waits: for a snapshot if the block needs one, and for the view of new advisory locks."""
         if (coordinator := block.coordinator) is None:
             coordinator = self._open(block, snapshot or unreachable("a new transaction needs a snapshot"))
-        elif snapshot is not None:
+        elif snapshot is not None and not (block.holds_view and snapshot is coordinator.transaction.view):
             self.move_to(block, snapshot)
         coordinator.may_move = not (block.has_snapshot and self.data.cursors.need_same_view)
         if granted is not None and coordinator.is_lenient and coordinator.move_to(granted):
@@ -389,10 +379,11 @@ class Runner:
         """Whether an entry of this statement may still be applied."""
         return self.submission.is_unsure and self.submission.sequence == request.sequence
 
-    def transaction(self, view: ReadView, *, record_reads: bool = True) -> Transaction:
+    def transaction(self, view: ReadView, record_reads: bool = True) -> Transaction:
         """A new transaction in the session's database. Raises `InvalidCatalogNameError` if the database was dropped."""
-        transaction = Transaction(view, record_reads=record_reads)
-        if (database := self.data.database) != FIRST_NAME:
+        writes = WriteSet()
+        transaction = Transaction(view, record_reads, writes, view.version, writes, False, record_reads)
+        if (database := self.data.state.settings.effective.database) != FIRST_NAME:
             transaction.database = find_database(transaction, database)
         return transaction
 
@@ -548,7 +539,7 @@ class Runner:
             return replace(bare, parameters=values, parameter_types=types)
 
         if block is None:
-            self._late_arguments = request.sequence, arguments
+            self.late_arguments = request.sequence, arguments
             return bare, statement
         block.impure_runs += 1  # Its arguments may call anything.
         called = yield from locked((yield from self.opened(block)), statement, arguments)
@@ -558,11 +549,11 @@ class Runner:
 
     def has_late_arguments(self, request: StatementRequest) -> bool:
         """Whether the request stands for an EXECUTE, and lacks its parameters until `with_arguments`."""
-        return self._late_arguments is not None and self._late_arguments[0] == request.sequence
+        return self.late_arguments is not None and self.late_arguments[0] == request.sequence
 
     def with_arguments(self, request: StatementRequest, transaction: Transaction) -> StatementRequest:
         """The request, with the arguments of its EXECUTE if it has one. Each run computes them again."""
-        late = self._late_arguments
+        late = self.late_arguments
         if late is None or late[0] != request.sequence:
             return request
         called = late[1](transaction)
@@ -573,52 +564,37 @@ class Runner:
 
     def context(self, transaction: Transaction, parameters: Row, now: datetime) -> ExecutionContext:
         """The context for one run of a statement. Raises `AdvisoryLocksLostError`."""
-        if self.data.advisory.is_used:
-            self.data.advisory.check(transaction.view)
-        numbers = Numbers(self._engine.numbers, self.data.last_numbers, self.data.tape)
-        block = self.data.block
-        transaction.take_id = numbers.take_id
-        return ExecutionContext(
-            transaction,
-            parameters,
-            now,
-            self._sql_random,
-            self.clock,
-            numbers=numbers,
-            settings=self.data,
-            deferral=None if block is None else block.deferral,
-        )
+        data = self.data
+        if data.advisory.is_used:
+            data.advisory.check(transaction.view)
+        numbers = Numbers(self._engine.numbers, data.last_numbers, data.tape)
+        if transaction.record_reads:
+            transaction.take_id = numbers.take_id
+        deferral = None if data.block is None else data.block.deferral
+        return ExecutionContext(transaction, parameters, now, self._sql_random, self.clock, numbers, data, deferral)
 
     # --- running -----------------------------------------------------------------------------------------------------
 
-    def stream(self, request: StatementRequest, bound: Bound, transaction: Transaction, now: datetime) -> Steps[None]:
-        """Run a query that needs no locks, and send its rows as they come. Raises its `SqlError`."""
-        return self.send_rows(request, self.first_rows(request, bound, transaction, now))
-
     def first_rows(self, request: StatementRequest, bound: Bound, transaction: Transaction, now: datetime) -> FirstRows:
-        """Run such a query to its end, or until its result is no longer short. Raises its `SqlError`."""
+        """Run a query that needs no locks to its end, or until its result is no longer short. Raises its `SqlError`."""
         context = self.context(transaction, bound.parameters, now)
         run, rows_bytes = self._start(request, bound, context), 0
-        first = FirstRows(bound.prepared, context, run)
+        rows: list[Row] = []
         try:
             while rows_bytes <= SHORT_ROWS_BYTES:
-                first.rows += (batch := next(run))
+                rows += (batch := next(run))
                 rows_bytes += estimated_bytes(batch)
         except StopIteration as stop:
-            first.completion = stop.value
-        return first
-
-    def short_reply(self, request: StatementRequest, first: FirstRows) -> StatementReply:
-        """The only reply to a query whose first rows are all."""
-        version, columns = first.context.transaction.version, first.prepared.columns or None
-        return self.last_reply(request, version, columns, first.rows, first.completion)
+            return FirstRows(bound.prepared, context, run, rows, stop.value)
+        return FirstRows(bound.prepared, context, run, rows)
 
     def send_rows(self, request: StatementRequest, first: FirstRows) -> Steps[None]:
         """Send the first rows of a query, and all others. A long, plain scan begins again, from its records."""
-        if first.completion is not None and not self.has_local_formats():
-            yield Emit(self.short_reply(request, first))
-            return
         prepared, context = first.prepared, first.context
+        if first.completion is not None and not (self.data.state.settings.local and self.has_local_formats()):
+            version = context.transaction.version
+            yield Emit(self.last_reply(request, version, prepared.columns or None, first.rows, first.completion))
+            return
         if (records := prepared.export(context) if request.takes_records else None) is not None:
             first.drop()
         self.keep_time(request, context.now)
@@ -679,10 +655,11 @@ class Runner:
 
     def send_collected(self, request: StatementRequest, version: Version, result: Collected) -> Steps[None]:
         """Like `send`, for a result that is complete."""
-        if result.batches:
+        rows = result.batches.few_rows() if result.batches else ()
+        if rows is None or (rows and self.has_local_formats()):
             yield from self.send(request, version, result.columns, result.again())
         else:
-            yield Emit(self.last_reply(request, version, result.columns or None, (), result.completion))
+            yield Emit(self.last_reply(request, version, result.columns or None, rows, result.completion))
 
     def collect(
         self, request: StatementRequest, parsed: ParsedStatement, now: datetime, transaction: Transaction
@@ -702,7 +679,7 @@ class Runner:
             context = self.context(transaction, (), now)
             context.engine = self._engine
             return Collected(databases.change_databases(parsed.control, context))
-        if self._late_arguments is not None:
+        if self.late_arguments is not None:
             request = self.with_arguments(request, transaction)
         bound = self.bound(request, parsed, transaction)
         if request.more and isinstance(parsed.ast, (ast.Insert, ast.Update, ast.Delete)):
@@ -762,41 +739,31 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction
     ) -> PreparedStatement:
         """The statement, ready for the request's values. Raises its `SqlError`."""
-        prepared = self.bound(request, parsed, transaction).for_client(request)
+        prepared = self.bound(request, parsed, transaction).for_client(request.parameter_types)
         _check_columns(request, prepared, transaction)
         return prepared
 
-    def bound(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> Bound:
+    def bound(
+        self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction, may_wait: bool = True
+    ) -> Bound:
         """The plan with which the statement runs next: a known one, or a new one. Raises its `SqlError`."""
-        bound = self._plan(request, parsed, transaction)
-        if (block := self.data.block) is not None:
-            locks = block.note_run(bound.prepared)
-            if locks and self._moves_after(block, locks, transaction):
-                bound = self._plan(request, parsed, transaction)
-                block.note_run(bound.prepared)
-        return bound
-
-    def holding(self, known: Found, transaction: Transaction) -> Bound | None:
-        """The known plan, if it is valid in the transaction and for the literals of the text."""
-        plan, values, general = known
-        if not self._plans.holds(plan, transaction):
-            return None
-        if general is not None:
-            try:
-                plan.prepared.check_literals(values)
-            except SqlError:  # Only the exact text can say where an invalid literal is.
-                return None
-        return Bound(plan.prepared, values, general, plan.records)
-
-    def _plan(self, request: StatementRequest, parsed: ParsedStatement, transaction: Transaction) -> Bound:
-        values, types, meaning = request.parameters, request.parameter_types, self.data.meaning()
-        known = self._plans.find(parsed.text, values, types, meaning, parsed)
-        if known is not None and (bound := self.holding(known, transaction)) is not None:
+        values, meaning = request.parameters, self.data.meaning()
+        bound = self._plans.find(parsed.text, values, request.parameter_types, meaning, transaction, parsed)
+        if bound is None or (bound.general is not None and not _has_valid_literals(bound)):
+            bound = Bound(self._prepare_anew(parsed, transaction, values, request.parameter_types, meaning), values)
+        if (block := self.data.block) is None or not (locks := block.note_run(bound.prepared)):
             return bound
-        if type(parsed.ast) is ast.FromPast:
-            parsed = self._with_past(parsed, transaction, self.clock, values)
-            return Bound(self._engine.prepare(parsed, transaction, values, types), values)
-        return Bound(self._plans.prepare(parsed, transaction, values, types, meaning), values)
+        has_moved = may_wait and self._moves_after(block, locks, transaction)
+        return self.bound(request, parsed, transaction, may_wait=False) if has_moved else bound
+
+    def _prepare_anew(
+        self, parsed: ParsedStatement, transaction: Transaction, values: Row, types: TypeNames, meaning: object
+    ) -> PreparedStatement:
+        if type(parsed.ast) is not ast.FromPast:
+            return self._plans.prepare(parsed, transaction, values, types, meaning)
+        return self._engine.prepare(
+            self._with_past(parsed, transaction, self.clock, values), transaction, values, types
+        )
 
     def _moves_after(self, block: TransactionBlock, locks: Locks, transaction: Transaction) -> bool:
         """Let a query wait for LOCK TABLE. Returns whether it then has a newer view, which its level may forbid."""
@@ -825,7 +792,7 @@ class Runner:
         self, request: StatementRequest, parsed: ParsedStatement, bound: Bound, transaction: Transaction, now: datetime
     ) -> Execution:
         """Start a change of rows for all the rows of parameters that the request has."""
-        prepared, types = bound.for_client(request), request.parameter_types
+        prepared, types = bound.for_client(request.parameter_types), request.parameter_types
         context = self.context(transaction, request.parameters, now)
         run = self._start(request, Bound(prepared, request.parameters, None, bound.records), context)
         prepared_for = prepared.for_any_values(
@@ -905,25 +872,17 @@ class Runner:
         error: ErrorInfo | None = None,
     ) -> StatementReply:
         """The last part of a reply. It reports the session's transaction and state after the statement."""
-        data = self.data
-        if data.block is None and data.state.settings.local:
-            data.use(data.state.settings.without_local())  # The statement has called set_config(…, true).
+        data, news = self.data, None
         if data.advisory.is_used:
-            if data.advisory.misses_unlocks():
-                data.backend.terminate(LOCKS_LOST)
-                columns, rows, completion, error = None, (), None, ErrorInfo.of(locks_lost())
-            if completion is not None:
-                warnings = tuple(Notice(text, "01000", "WARNING") for text in data.advisory.warnings)
-                completion = replace(completion, notices=completion.notices + warnings)
-            data.settle_advisory_locks()
+            completion, error = self._with_advisory_locks(completion, error)
+            if completion is None:
+                columns, rows = None, ()
         if completion is not None and completion.notices:
             completion = replace(completion, notices=data.state.settings.effective.wanted(completion.notices))
-        if data.backend.listener is not None:
-            data.backend.settle()
-        if data.backend.taken and data.block is None:
-            data.backend.end_id()
-        settings = data.state.settings
-        told = settings if data.block is None else data.block.reported(settings)
+        if data.backend.listener is not None or data.backend.taken:
+            self._settle_backend()
+        if data.state is not self._told_state or error is not None:
+            news = self._news()
         return StatementReply(
             self.session_id,
             request.sequence,
@@ -933,13 +892,56 @@ class Runner:
             completion,
             error,
             _IDLE if data.block is None else data.block.status,
-            None if data.state is data.told_state else data.news(),
-            settings.effective.statement_timeout_ms,
+            news,
+            self._timeout_ms,
             None,
-            told.effective.reported if told.changed else None,
+            self._reported,
             self.committed == request.sequence,
             None if data.roaming is None else data.roaming.trail(data, request, completion),
         )
+
+    def _with_advisory_locks(
+        self, completion: Completion | None, error: ErrorInfo | None
+    ) -> tuple[Completion | None, ErrorInfo | None]:
+        data = self.data
+        if data.advisory.misses_unlocks():
+            data.backend.terminate(LOCKS_LOST)
+            completion, error = None, ErrorInfo.of(locks_lost())
+        if completion is not None:
+            warnings = tuple(Notice(text, "01000", "WARNING") for text in data.advisory.warnings)
+            completion = replace(completion, notices=completion.notices + warnings)
+        data.settle_advisory_locks()
+        return completion, error
+
+    def _settle_backend(self) -> None:
+        backend = self.data.backend
+        if backend.listener is not None:
+            backend.settle()
+        if backend.taken and self.data.block is None:
+            backend.end_id()
+
+    def _news(self) -> bytes | None:
+        """Work out what replies say of the session's state. Returns the state, if the client must be told."""
+        data, block = self.data, self.data.block
+        if block is None and data.state.settings.local:
+            data.use(data.state.settings.without_local())  # The statement has called set_config(…, true).
+        settings = data.state.settings
+        told = settings if block is None else block.reported(settings)
+        self._timeout_ms = settings.effective.statement_timeout_ms
+        self._reported = told.effective.reported if told.changed else None
+        news = None if data.state is data.told_state else data.news()
+        # What a transaction has set is reported differently once it has failed or ended.
+        self._told_state = data.state if block is None or block.settings is settings is told else None
+        return news
+
+
+def _has_valid_literals(bound: Bound) -> bool:
+    """Only the exact text can say where an invalid literal is."""
+    try:
+        bound.prepared.check_literals(bound.parameters)
+    except SqlError:
+        return False
+    return True
 
 
 def _check_columns(request: StatementRequest, prepared: PreparedStatement, transaction: Transaction) -> None:
@@ -957,7 +959,8 @@ def _fit_together(held: Sequence[Row], batch: Sequence[Row]) -> bool:
 
 def as_of(parsed: ParsedStatement) -> ast.IntegerLiteral | ast.StringLiteral | None:
     """The AS OF SYSTEM TIME of a query, if it has one."""
-    when = parsed.ast.as_of if isinstance(parsed.ast, ast.Query) else None
+    if type(tree := parsed.ast) is not ast.Query or (when := tree.as_of) is None:
+        return None
     return unreachable("only FOR SYSTEM_TIME takes a parameter") if isinstance(when, ast.Parameter) else when
 
 

@@ -10,6 +10,7 @@ and its driver sends the answer (`actors.sql_session`). `Session._run` is the on
 from __future__ import annotations
 
 from collections.abc import Callable
+from contextvars import Context
 from dataclasses import replace
 from datetime import datetime
 from math import inf
@@ -51,7 +52,9 @@ from mynode.sql.syntax import ast
 from mynode.sql.syntax.parsed import may_create_temporary
 lazy from mynode.session.cursor_control import CursorControl
 
-_CREATE_NOTHING: Final = frozenset((ast.Query, ast.Begin, ast.Commit, *CHANGES))
+_OF_ROWS: Final = frozenset((ast.Query, *CHANGES))
+_CREATE_NOTHING: Final = _OF_ROWS | {ast.Begin, ast.Commit}
+_FAILED: Final = TransactionStatus.FAILED
 
 
 def _is_for_portal(parsed: ParsedStatement, portal: Portal, block: TransactionBlock | None) -> bool:
@@ -97,6 +100,7 @@ class Session:
         self._autocommit = Autocommit(runner, random)
         self._explicit = ExplicitTransactions(runner, engine)
         self.data.locks.session = session_id
+        self._variables = Context()
         self._state_control = StateControl(runner, self._autocommit, engine)
 
     def end(self) -> None:
@@ -183,22 +187,32 @@ class Session:
     def execute(self, request: StatementRequest) -> Work:
         """Begin a statement. An error that the driver throws into a step becomes the statement's final reply.
 
-        Before the first step, the session already follows the client's request: see `SessionData.follow`.
+        Before the first step, the session already follows the client's request: see `SessionData.follow`. Most
+        statements are known, and begin on a fresh view. They ask for it before they do anything else.
         """
         data = self.data
+        data.backend.sql, data.locks.sequence = request.sql[:LONG_BYTES], request.sequence
         if request.transaction is not None:
             data.follow(request.transaction)
-        steps = None
         if request.state is not None:
             try:
                 data.restore(request.state)
             except MyNodeError as error:
-                steps = self._refused_steps(request, error)
-        effective = data.state.settings.effective
-        data.backend.sql, data.limit_ms = request.sql[:LONG_BYTES], effective.statement_timeout_ms
-        data.locks.sequence, data.locks.timeout_ms = request.sequence, effective.lock_timeout_ms
-        steps = steps or (self._traced_steps(request) if effective.is_tracing else self._steps(request))
-        return Work(steps, data.variables().copy())
+                return Work(self._refused_steps(request, error), data.adopt().copy())
+        if data.state is not data.adopted:
+            self._variables = data.adopt()
+        if data.state.settings.effective.is_tracing:
+            return Work(self._traced_steps(request), self._variables.copy())
+        if data.needs_defaults or request.move or request.declared is not None or request.portal:
+            return Work(self._steps(request), self._variables.copy())
+        if (parsed := self._engine.recall(request.sql)) is None or type(parsed.ast) not in _OF_ROWS:
+            is_brief = parsed is not None and type(parsed.ast) is ast.Begin
+            return Work(self._steps(request, parsed), self._variables.copy(), is_brief)
+        if (block := data.block) is None:
+            waits = parsed.is_read_only and not self._runner.submission.is_unsure
+        else:
+            waits = block.needs_snapshot and block.status is not _FAILED
+        return Work(self._steps(request, parsed, waits), self._variables.copy(), waits)
 
     def _refused_steps(self, request: StatementRequest, error: MyNodeError) -> Steps[None]:
         yield self._runner.refusal(request, error)
@@ -214,34 +228,36 @@ class Session:
         finally:
             data.tracing = None
 
-    def _steps(self, request: StatementRequest) -> Steps[None]:
-        """All steps of the statement. An error becomes its final reply."""
+    def _steps(
+        self, request: StatementRequest, parsed: ParsedStatement | None = None, waits_first: bool = False
+    ) -> Steps[None]:
+        """All steps of the statement. An error becomes its final reply.
+
+        Args:
+            parsed: given if the request only runs a known statement, and the session has entered its database.
+            waits_first: whether that is a query or a change of rows which begins on a fresh view.
+        """
         data, runner = self.data, self._runner
-        was_in_block = data.block is not None
-        data.settled = data.state.settings
+        block, data.settled = data.block, data.state.settings
+        was_in_block = block is not None
         try:
-            if request.move is not None:
-                return (yield from arrive(runner, self._engine, request, request.move))
-            if data.roaming is not None:
-                data.roaming.begin(request, data.block)
-                if data.block is not None and data.block.status is TransactionStatus.FAILED:
+            if data.roaming is not None and request.move is None:
+                data.roaming.begin(request, block)
+                if block is not None and block.status is _FAILED:
                     data.roaming.after_failure(data)
-            if data.needs_defaults and data.block is None and not self._sets_database(request):
-                yield from self._enter()
-            try:
-                parsed = self._engine.parse(request.sql)
-            except FeatureNotSupportedError:
-                data.check_usable()  # The syntax is valid, so a failed transaction is the first thing to report.
-                raise
-            if data.tracing is not None:
-                data.tracing.mark(Point.PARSED)
-            if request.declared is not None:
-                return (yield from runner.describe(request, parsed, request.declared))
+            if parsed is None and (parsed := (yield from self._parse(request))) is None:
+                return
             if data.advisory.is_arriving and request.draws is None:
                 data.advisory.go_on()
-            if type(parsed.control) is ast.Execute:
-                request, parsed = yield from runner.called(request, parsed.control, self._explicit.locked)
-            yield from self._run(request, parsed)
+            if not waits_first:
+                if type(parsed.control) is ast.Execute:
+                    request, parsed = yield from runner.called(request, parsed.control, self._explicit.locked)
+                block = None  # It may end, and must not keep its view then.
+                yield from self._run(request, parsed)
+            elif block is None:
+                yield from self._autocommit.read(request, parsed, (yield SNAPSHOT))
+            else:
+                yield from self._explicit.run(request, parsed, block, (yield SNAPSHOT))
         except BaseException as error:
             block = data.block
             if block is not None:
@@ -262,6 +278,24 @@ class Session:
                 request.is_retry or not was_in_block
             )  # In a block, only the question about a COMMIT is a retry.
             yield runner.error(request, error, retryable=error.retryable and may_repeat)
+
+    def _parse(self, request: StatementRequest) -> Steps[ParsedStatement | None]:
+        """The statement to run. None if the request only moves the session or asks for a description, and is done."""
+        data = self.data
+        if request.move is not None:
+            return (yield from arrive(self._runner, self._engine, request, request.move))
+        if data.needs_defaults and data.block is None and not self._sets_database(request):
+            yield from self._enter()
+        try:
+            parsed = self._engine.parse(request.sql)
+        except FeatureNotSupportedError:
+            data.check_usable()  # The syntax is valid, so a failed transaction is the first thing to report.
+            raise
+        if data.tracing is not None:
+            data.tracing.mark(Point.PARSED)
+        if request.declared is not None:
+            return (yield from self._runner.describe(request, parsed, request.declared))
+        return parsed
 
     def _enter(self) -> Steps[None]:
         """Enter the database, and let the statement run with the stored defaults."""

@@ -32,11 +32,10 @@ def estimated_bytes(rows: Sequence[Row]) -> int:
 
     The last row counts by itself, because a long row ends its batch.
     """
-    if not rows:
-        return 0
-    more = _values_bytes(rows[-1:])
-    if sample := rows[:-1:_SAMPLED]:
-        more += _values_bytes(sample) * (len(rows) - 1) // len(sample)
+    if len(rows) <= 1:
+        return _ROW_BYTES + _VALUE_BYTES * len(rows[0]) + _values_bytes(rows) if rows else 0
+    sample = rows[:-1:_SAMPLED]
+    more = _values_bytes(rows[-1:]) + _values_bytes(sample) * (len(rows) - 1) // len(sample)
     return len(rows) * (_ROW_BYTES + _VALUE_BYTES * len(rows[0])) + more
 
 

@@ -98,5 +98,5 @@ def test_any_bytes_are_a_value_or_a_typed_error(data: bytes, decode: Callable[[b
 @pytest.mark.parametrize("is_binary", [0, 1])
 def test_explained_json_is_sent_in_both_formats(is_binary: int) -> None:
     answer = SessionDatabase().session().answer("EXPLAIN (ANALYZE, FORMAT JSON) SELECT 1")
-    _, (encode,) = shape(answer.columns, (is_binary,))
+    (encode,) = shape(answer.columns, (is_binary,)).encoders
     assert json.loads(encode(answer.rows[0][0]))[0]["Plan"]["Node Type"] == "Result"

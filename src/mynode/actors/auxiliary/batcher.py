@@ -149,7 +149,7 @@ class BatcherActor:
                     return self._finish_batch
                 self._running = None
         self._send_answers()
-        self._scheduler.note_short_work(now, is_unfinished=bool(self._proposed))
+        self._scheduler.note_short_work(now, bool(self._proposed))
         self._alarms.set(self._wake_up, min(deadline, self._patience_ends()))
         return None
 

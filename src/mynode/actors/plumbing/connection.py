@@ -47,8 +47,8 @@ class Connection(Protocol):
     async def put(self, reply: StatementReply) -> None:
         """Queue a reply; waits while the client does not read."""
 
-    def post(self, replies: Sequence[StatementReply]) -> None:
-        """Queue final replies without waiting. Their statements must have ended while `overflow` was empty."""
+    def post(self, reply: StatementReply) -> None:
+        """Queue a final reply without waiting. Its statement must have ended while `overflow` was empty."""
 
     def refuse(self, request: SessionRequest, error: MyNodeError) -> None:
         """Answer a statement with an error, without passing it to a session."""
@@ -164,15 +164,15 @@ class FrontConnection:
             ):
                 await self._writers.park()
         self._parts += not (reply.is_final or self.is_closed)
-        self.post((reply,))
+        self.post(reply)
         if not reply.is_final and has_long_value(reply.rows):  # The session reads no further one meanwhile.
             while not self.is_closed and any(each is reply for each in self.waiting):
                 await self._writers.park()
 
-    def post(self, replies: Sequence[StatementReply]) -> None:
+    def post(self, reply: StatementReply) -> None:
         """See `Connection.post`."""
         if not self.is_closed:
-            self.waiting += replies
+            self.waiting.append(reply)
             if len(self.waiting) >= CONNECTION_OUTBOX_REPLIES:
                 self.overflow = self.waiting
             self.on_news()
@@ -193,7 +193,7 @@ class FrontConnection:
         """Answer a statement with an error, without passing it to a session."""
         if isinstance(request, StatementRequest):
             self._refusals += bool(self.overflow)
-            self.post((StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error)),))
+            self.post(StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error)))
             if self._refusals > REFUSALS:
                 self.close()
 

@@ -19,9 +19,9 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import SessionId, Version
 from mynode.base.limits import IDLE_HOLD_S, IDLE_VIEW_S
 from mynode.base.log import Log
-from mynode.base.pausing import NO_WORK
+from mynode.base.pausing import NO_WORK, Work
 from mynode.mvcc.view import ReadView
-from mynode.session.api import StatementReply, StatementRequest
+from mynode.session.api import NO_TIMEOUT_MS, StatementReply, StatementRequest
 from mynode.session.backends import Activity, terminated
 from mynode.session.effects import Answer, Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
 from mynode.session.session import Session
@@ -46,7 +46,7 @@ _WAITS: Final[Mapping[type, str]] = {
 """Labels for what a slow statement waited for, in the log. Any other wait is for other statements."""
 _WITHOUT_VIEW: Final = frozenset((OpenView, OpenFreshView, RunInBatch))
 """A statement that waits for one of these is about to leave its view anyway."""
-_NO_REQUEST: Final = StatementRequest(b"", 0, "", (), 0, False, 0)
+NO_REQUEST: Final = StatementRequest(b"", 0, "", (), 0, False, 0)
 _LOOK_S: Final = 1.0
 """How often a busy session reads the stored threshold for slow statements."""
 
@@ -107,6 +107,7 @@ class OpenSession:
         activity: its run, timed by Trio's clock.
         round: a fresh view of this round or a later one is fresh for it; see `ShortWaits.confirmed`.
         pipelined: for how many of the waiting statements that holds too, if they stay in one transaction.
+        has_deadline: false if nothing limits its time.
         reason: why it must end early. From then on, every effect fails that is not needed to end it.
         spent_ms: how much of its `statement_timeout` the earlier parts of its COPY have used up.
         long_wait: what its task is to wait for.
@@ -114,6 +115,15 @@ class OpenSession:
         setvals: a run, and by sequence the name of its last `setval`.
         waits: how many ms it has waited, by what for; only if slow statements are logged.
     """
+
+    __slots__ = (
+        "__weakref__", "_access", "_copied_at", "_data", "_default_logged_s", "_first_version", "_has_limits",
+        "_health", "_is_fatal", "_is_orphan", "_limit_ms", "_looked_at", "_looks_at", "_run_by", "_scheduler",
+        "_shortest_idle_s", "_waits_since", "activity", "alarm", "backend", "connection", "ending", "has_deadline",
+        "has_ended", "has_task", "id", "is_closed", "locks", "logged_s", "long_wait", "newest", "pipelined", "reason",
+        "request", "round", "seat", "session", "setvals", "spent_ms", "stop_waiting", "succeeded", "timeouts",
+        "times_waits", "unwanted", "view_deadline", "waiting", "waits", "wake", "work",
+    )  # fmt: skip
 
     def __init__(
         self,
@@ -136,8 +146,10 @@ class OpenSession:
         self.waiting: deque[StatementRequest] = deque()
         self.newest = self.succeeded = self.round = self.pipelined = 0
         self.unwanted = range(1)
-        self.is_running = self.is_closed = self.has_ended = self.has_task = self.times_waits = False
-        self.request, self.work = _NO_REQUEST, NO_WORK
+        self.has_deadline = self._has_limits = self.is_closed = self.has_ended = self.has_task = self.times_waits = (
+            False
+        )
+        self.request, self.work = NO_REQUEST, NO_WORK
         self.reason: Reason | None = None
         self._is_fatal = False
         """Whether any interruption was of a kind that no routine may handle."""
@@ -147,6 +159,8 @@ class OpenSession:
         self.setvals: tuple[Activity | None, dict[int, bytes]] = None, {}
         self._looks_at = -inf
         self._looked_at: SessionState | None = None
+        """The state from which its limits and `_run_by` follow."""
+        self._run_by = session.data.run_by
         self._waits_since = self.spent_ms = 0.0
         self.seat: Seat | None = None
         self.waits: Counter[str] = Counter()
@@ -162,38 +176,46 @@ class OpenSession:
         backend.oldest_version = self._oldest_version
 
     @property
+    def is_running(self) -> bool:
+        """Whether a statement has begun, and has not ended."""
+        return self.request is not NO_REQUEST
+
+    @property
     def is_in_transaction(self) -> bool:
         """Whether an explicit transaction is open, failed or not."""
         return self._data.block is not None
 
     # --- a statement --------------------------------------------------------------------------------------------------
 
-    def begin(self, request: StatementRequest, now: float, version: Version, round_: int) -> None:
-        """A statement begins. `version` is the node's newest, and `round_` its next request for a fresh view."""
+    def begin(self, now: float, version: Version, round_: int) -> Work:
+        """The next statement begins. `version` is the node's newest, and `round_` its next request for a fresh view."""
         data = self._data
         if self.ending is not None:
             self.release_idle(now)
-        if now >= self._looks_at or data.state is not self._looked_at:
-            self._find_threshold(now)
+        request = self.request = self.waiting.popleft()
         if (block := data.block) is None:
-            self.view_deadline, self._first_version, self.pipelined = inf, version, 0
+            self.view_deadline, self._first_version = inf, version
         elif not block.holds_view:
             self.view_deadline = inf
-        if self.pipelined:
+        if self.pipelined and block is not None:
             self.pipelined -= 1
         else:
             self.round, self.pipelined = round_, len(self.waiting)
         self.activity = self.backend.activity = Activity(now, version)
-        self.request, self.newest, self.is_running, self.spent_ms = request, request.sequence, True, 0
-        self.work = self.session.execute(request)
-        self._limit_ms = (1000 * self.timeouts.statement_s if data.limit_ms is None else data.limit_ms) or inf
+        self.newest = request.sequence
+        work = self.work = self.session.execute(request)
+        if data.state is not self._looked_at or now >= self._looks_at:
+            self._find_limits(now)
+        self.has_deadline = request.timeout_ms != NO_TIMEOUT_MS or self._has_limits
         if not request.timeout_ms or request.sequence in self.unwanted:
             self.interrupt(Reason.CANCEL if request.sequence in self.unwanted else Reason.TIME)
+        return work
 
-    def _find_threshold(self, now: float) -> None:
-        """Unlike other stored defaults, this one reaches open sessions too, because pools keep them for days."""
+    def _find_limits(self, now: float) -> None:
+        """The stored threshold for slow statements reaches open sessions too, because pools keep them for days."""
         data = self._data
-        settings, self._looked_at = data.state.settings, data.state
+        self.take_limit()
+        settings, self._looked_at, self._run_by = data.state.settings, data.state, data.run_by
         if now >= self._looks_at:
             stored = stored_default(self._access.newest_view, self.connection.user_id, data.database, SLOW_STATEMENTS)
             self._default_logged_s = self.timeouts.logged_s if stored is None else _threshold_s(stored)
@@ -201,6 +223,7 @@ class OpenSession:
         own = settings.local.get(SLOW_STATEMENTS) or settings.session.get(SLOW_STATEMENTS)
         self.logged_s = self._default_logged_s if own is None else _threshold_s(own)
         self.times_waits = self.timeouts.view_s < inf or self.logged_s < inf
+        self._has_limits = self._limit_ms < inf or self.timeouts.view_s < inf
 
     def _oldest_version(self) -> Version | None:
         block, activity = self._data.block, self.activity
@@ -212,9 +235,9 @@ class OpenSession:
         transaction = block.transaction
         return self._first_version if transaction is None else min(self._first_version, transaction.version)
 
-    def take_limit(self) -> None:
-        """The statement has found a stored `statement_timeout`."""
-        own_ms = self._data.limit_ms
+    def take_limit(self, spent_ms: float = 0) -> None:
+        """The statement has found a stored `statement_timeout`, or continues a COPY that has spent so much of it."""
+        own_ms, self.spent_ms, self.has_deadline, self._looked_at = self._data.limit_ms, spent_ms, True, None
         self._limit_ms = (1000 * self.timeouts.statement_s if own_ms is None else own_ms) or inf
 
     def deadline(self) -> float:
@@ -237,7 +260,7 @@ class OpenSession:
         if self._is_fatal or self.backend.is_terminated or not (self.reason is Reason.CANCEL or is_timeout):
             return False
         if self.reason is Reason.TIME:
-            self._limit_ms = inf
+            self._limit_ms, self._looked_at = inf, None
         self.reason, self.backend.client.is_cancelled = None, False
         return True
 
@@ -304,11 +327,13 @@ class OpenSession:
             self.succeeded, rows, sqlstate = reply.sequence, completion.rows_affected, None
             if self.request.is_bulk:
                 self.session.count_calls(completion.runs - 1)
-        activity.effect = backend.progress = self.reason = None
-        self.is_running = self._is_fatal = backend.is_terminated = False
-        self.request, self.work = _NO_REQUEST, NO_WORK  # They may be long.
+        activity.effect = backend.progress = None
+        if self.reason is not None or backend.is_terminated:
+            self.reason, self._is_fatal, backend.is_terminated = None, False, False
+        self.request, self.work = NO_REQUEST, NO_WORK  # They may be long.
         if reply.parameter_types is None:  # A description is not a call.
-            ended.append((backend.sql, data.run_by, seconds, rows, sqlstate, data.block is None))
+            run_by = self._run_by if data.state is self._looked_at else data.run_by
+            ended.append((backend.sql, run_by, seconds, rows, sqlstate, data.block is None))
         if self.times_waits:
             if seconds >= self.logged_s:
                 self._log_slow(seconds, sqlstate)
@@ -322,7 +347,11 @@ class OpenSession:
         else:
             if self.seat is not None or data.held_bytes > SMALL_BYTES:
                 self._give_back()
-            if not self._may_idle_until_alarm(now):
+            if self.ending is not None or data.state.settings.effective.idle_timeout_ms:
+                return True
+            if (
+                self.alarm > now + self._shortest_idle_s or self.alarm > self.view_deadline
+            ):  # `idle_until` may be earlier.
                 return True
         return self.is_closed or bool(self.waiting)
 
@@ -351,12 +380,6 @@ class OpenSession:
     def _idle_deadline(self) -> float:
         timeout_s = self.session.idle_timeout_s(self.timeouts.idle_in_transaction_s)
         return max(self._idle_since, self._copied_at) + timeout_s
-
-    def _may_idle_until_alarm(self, now: float) -> bool:
-        """Whether `idle_until` is certainly not before `alarm`, just after a statement. This is much quicker."""
-        if self.ending is not None or self._data.state.settings.effective.idle_timeout_ms:
-            return False
-        return self.alarm <= now + self._shortest_idle_s and self.alarm <= self.view_deadline
 
     def idle_until(self) -> float:
         """When `release_idle` has something to do."""

@@ -134,21 +134,17 @@ class Guest:
         self._reported: Mapping[str, str] | None = {}
         self._cursors: tuple[str, ...] = ()
 
-    def post(self, replies: Sequence[StatementReply]) -> None:
+    def post(self, reply: StatementReply) -> None:
         """See `Connection.post`."""
         if not self.is_open:
             return
-        relay, names, last = self._relay, self.names, replies[-1]
-        if len(replies) > 1 and any(each.reported is not last.reported for each in replies):
-            for each in replies:  # The proxy writes the rows of each with its own settings.
-                self.post((each,))
-            return
-        if names is not None and last.transaction is not None:
-            is_known = last.reported is self._reported and not (names.has_changes or self._cursors)
+        relay, names = self._relay, self.names
+        if names is not None and reply.transaction is not None:
+            is_known = reply.reported is self._reported and not (names.has_changes or self._cursors)
             if not is_known or self.client.cursors:
-                self._tell_context(names, last.reported)
-        relay.send(replies)
-        if self._early is not None and last.trail is not None:
+                self._tell_context(names, reply.reported)
+        relay.send((reply,))
+        if self._early is not None and reply.trail is not None:
             relay.send(self._early)
             self._early, relay.has_admitted = None, True
 
@@ -167,7 +163,7 @@ class Guest:
         if reply.is_final:
             with trio.CancelScope(shield=True):
                 await self._relay.has_room()
-            self.post((reply,))
+            self.post(reply)
         elif self.is_open:
             self.credits = self.credits or trio.Semaphore(CONNECTION_OUTBOX_PARTS)
             await self._relay.has_room()

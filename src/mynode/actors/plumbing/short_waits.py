@@ -102,11 +102,13 @@ class ShortWaits:
         waiters = self._locks[waiter] = [waiter]
         self._access.ask_locks(lock, Forwarded(self._front.post, _Ask(waiters)))
 
-    def flush(self, answered: int) -> None:
+    def flush(self, answered: int) -> bool:
         """Send the jobs for the batcher, and ask for a fresh view unless more readers are about to come.
 
         Args:
             answered: how many clients get a reply in this turn.
+
+        Returns: whether any statement waits for a view or for the batcher. Locks can take any time.
         """
         self.looks_again = False
         if self.readers and (self._busy_view is None or self._leader is None):
@@ -116,6 +118,7 @@ class ShortWaits:
                 self._ask_for_view()
         if self.jobs or self._late:
             self._send_jobs()
+        return bool(self._views or self._sent or self.readers)
 
     def _send_jobs(self) -> None:
         """A statement with SKIP LOCKED must not overtake a worker's release, of which its client may know."""
@@ -220,11 +223,6 @@ class ShortWaits:
         """Messages to or from this node may be lost."""
         if self._leader is not None and self._leader[0] == peer:
             self.give_up(inf)
-
-    @property
-    def wait_for_raft(self) -> bool:
-        """Whether any statement waits for a view or for the batcher. Locks can take any time."""
-        return bool(self._views or self._sent or self.readers)
 
     @property
     def deadline(self) -> float:

@@ -176,7 +176,7 @@ class Scheduler:
                 break
             await trio.sleep(NEXT_STATEMENT_S)
 
-    def note_short_work(self, now_s: float, *, is_unfinished: bool) -> None:
+    def note_short_work(self, now_s: float, is_unfinished: bool) -> None:
         """Short statements have just run. If `is_unfinished`, some of them wait for Raft."""
         self._short_work_until_s = now_s + (ANSWER_S if is_unfinished else NEXT_STATEMENT_S)
 

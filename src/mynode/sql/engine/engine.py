@@ -35,6 +35,7 @@ from msgspec.structs import replace as changed
 
 from mynode.base.caches import Cache
 from mynode.base.errors import InvariantViolation
+from mynode.base.limits import SHORT_QUERY_CHARS
 from mynode.base.pausing import pause_if_due, prolong_turn
 from mynode.base.sql_errors import FeatureNotSupportedError, SqlError, WrongObjectTypeError
 from mynode.mvcc.keyspace import CATALOG, FIRST_DATABASE, DatabaseId
@@ -134,10 +135,8 @@ class SqlEngine(Services):
 
     def parse(self, text: str) -> ParsedStatement:
         """Parse one statement. Raises `SqlSyntaxError` with its position, or an error if a limit is exceeded."""
-        parsed = self._parsed.get(text)
+        parsed = self._parsed.get(text) or self._like_known(text)
         if parsed is None:
-            if (fitting := self._shapes.general_of(text)) and (statement := self._parsed.get(fitting.text)):
-                return changed(statement, text=text, general=fitting)  # Keeping each such text would displace others.
             if (tree := parse_frequent(text, lambda general: self.parse(general).ast)) is not None:
                 return parsed_from(text, tree)
             if (parsed := self._parse_as_general(text, self._shapes.widen(text))) is None:
@@ -145,6 +144,15 @@ class SqlEngine(Services):
                 parsed = self._parse_as_general(text, self._shapes.add(text, exact.ast)) or exact
             self._parsed.put(text, len(text), parsed)
         return parsed
+
+    def recall(self, text: str) -> ParsedStatement | None:
+        """What `parse` would return, if that takes little time: the text, or one with other literals, is known."""
+        return self._parsed.get(text) or (self._like_known(text) if len(text) <= SHORT_QUERY_CHARS else None)
+
+    def _like_known(self, text: str) -> ParsedStatement | None:
+        if (fitting := self._shapes.general_of(text)) and (statement := self._parsed.get(fitting.text)):
+            return changed(statement, text=text, general=fitting)  # Keeping each such text would displace others.
+        return None
 
     def general_of(self, text: str) -> General | None:
         """The general statement with which this text runs, if it has one. This keeps nothing about the text."""

@@ -11,7 +11,7 @@ from typing import Final
 
 from msgspec import Struct
 
-from mynode.base.limits import BYTES_PER_BATCH, MAX_RESULT_ROW_BYTES, MAX_ROW_BYTES, ROWS_PER_BATCH
+from mynode.base.limits import BYTES_PER_BATCH, MAX_RESULT_ROW_BYTES, MAX_ROW_BYTES, ROWS_PER_BATCH, SHORT_ROWS_BYTES
 from mynode.base.pausing import with_pauses
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.sql.plan.expressions import PlanColumn
@@ -107,6 +107,10 @@ class KeptBatches(Struct, eq=False):
 
     def __iter__(self) -> Iterator[list[Row]]:
         return chain(self._spool or (), [self._last] if self._last else ())
+
+    def few_rows(self) -> list[Row] | None:
+        """All rows, if they are one short batch."""
+        return self._last if self._spool is None and self._last_bytes <= SHORT_ROWS_BYTES else None
 
     def add(self, batch: list[Row]) -> None:
         """Raises the errors of `Spool.add`."""

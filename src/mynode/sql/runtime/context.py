@@ -177,18 +177,18 @@ class ExecutionContext(Struct):
     now: datetime
     random: Random
     clock: Callable[[], datetime] | None = None
+    numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
+    settings: SessionSettings | None = None
+    deferral: Deferral | None = None
     memory: Memory = field(default_factory=Memory)
     outer: dict[int, Value] = field(default_factory=dict)
     before: Transaction | None = None
     writer: Transaction | None = None
     unsettled: list[Callable[[], None]] | None = None
-    numbers: Numbers = field(default_factory=lambda: Numbers(NumberPool()))
     kept: dict[object, Any] = field(default_factory=dict)
     held: list[list[Row] | dict[Any, list[Row]] | Closable] = field(default_factory=list)
     measures: dict[int, Measure] = field(default_factory=dict)
     stopwatch: Callable[[], float] = perf_counter
-    settings: SessionSettings | None = None
-    deferral: Deferral | None = None
     engine: Engine | None = None
     routines: Running | None = None
     attempt: Literal["query", "write"] | None = None
