@@ -77,6 +77,7 @@ async def test_what_waits_to_be_applied_is_bounded(autojump_clock: MockClock) ->
         ticker=Ticker(TICK_MS / 1000),
         tracer=lonely_tracer(),
         space=Mock(log=Published(LogNeeds())),
+        term_checks=Mock(was_used=False, stop=list),
     )
     async with trio.open_nursery() as nursery:
         nursery.start_soon(LogStoreActor(raft_log, inbox=log_inbox, raft=raft_inbox, run_blocking=inline).run)

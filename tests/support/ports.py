@@ -8,7 +8,6 @@ from contextlib import contextmanager
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import (
     Hello,
     Members,
@@ -26,6 +25,7 @@ from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, ROWS_PER_BATCH
 from mynode.base.measures import Measures
 from mynode.base.remote_errors import error_from_wire
 from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.turns import Turns
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.membership import MembershipChange
@@ -36,7 +36,6 @@ from mynode.session.api import (
     ColumnInfo,
     Completion,
     ErrorInfo,
-    KnownMembers,
     Row,
     SessionRequest,
     StatementReply,
@@ -159,13 +158,14 @@ class ScriptedRelay:
 
     has_admitted = True
     branches = None
+    has_facts = False
 
     def __init__(self, connection: ScriptedConnection) -> None:
         self._connection, self.replies, self.close = connection, connection.replies, connection.close
         self.begin()
 
     def begin(self) -> None:
-        self.news, self.is_closed = Inbox(1), False
+        self._turns, self.is_closed = Turns(), False
         self._waiting, self._taken = [], trio.Event()
 
     def submit(self, requests: Sequence[SessionRequest]) -> None:
@@ -174,11 +174,11 @@ class ScriptedRelay:
     def refuse(self, request: StatementRequest, error: MyNodeError) -> None:
         raise error
 
-    def take_members(self) -> KnownMembers | None:
-        return None
+    async def serve(self, turn) -> None:
+        await self._turns.serve(turn)
 
-    def take_identity(self) -> None:
-        return None
+    def take_facts(self) -> tuple[None, None]:
+        return None, None
 
     def take_replies(self) -> list[StatementReply]:
         replies, self._waiting = self._waiting, []
@@ -189,7 +189,7 @@ class ScriptedRelay:
         while not self.is_closed:
             self._waiting, self._taken = await self.replies(), trio.Event()
             self.is_closed = not self._waiting
-            self.news.offer(None)
+            self._turns.wake()
             await self._taken.wait()
 
 

@@ -15,6 +15,7 @@ from mynode.actors.plumbing.operators import OperatorAsks
 from mynode.actors.plumbing.ports import Refuse
 from mynode.actors.plumbing.published import PublishedRaft
 from mynode.actors.plumbing.space import DiskSpace, LogNeeds
+from mynode.actors.plumbing.state_access import busy_error
 from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.plumbing.workers import (
     NO_WORKERS,
@@ -55,6 +56,7 @@ from mynode.actors.protocol import (
 )
 from mynode.actors.shared.health import Health, Trouble
 from mynode.actors.shared.links import PeerLinks
+from mynode.actors.shared.term_checks import TermChecks
 from mynode.actors.shared.tracer import Tracer
 from mynode.base.errors import (
     DiskFullError,
@@ -132,6 +134,7 @@ class RaftActor:
         tracer: Tracer,
         ticker: Ticker,
         space: DiskSpace,
+        term_checks: TermChecks,
         workers: Workers = NO_WORKERS,
     ) -> None:
         """`clock` measures leases and round trips in seconds, and must never stop. `now_ms` dates new entries."""
@@ -146,6 +149,7 @@ class RaftActor:
         self._locks = locks
         self._space, self._log_needs = space, space.log
         self._front = front
+        self._term_checks = term_checks
         self._workers = workers
         self._links = links
         self._published = published
@@ -195,15 +199,23 @@ class RaftActor:
             self._refuse_all()
 
     def _take_turn(self, batch: list[RaftMessage]) -> Wait | None:
-        has_tick = self._tick_waits
+        has_tick, checks = self._tick_waits, self._term_checks
         if passed := self._ticker.take_passed():
             self._step([TickNow()] * passed)
         more_committed = self._step(batch)
-        if self._proposers or self._readers or self._disk_is_busy or not all(map(_is_routine, batch)):
-            self._calm_ticks, self._published.is_idle = 0, False
+        if (
+            self._proposers
+            or self._readers
+            or self._disk_is_busy
+            or checks.was_used
+            or not all(map(_is_routine, batch))
+        ):
+            self._calm_ticks, self._published.is_idle, checks.was_used = 0, False, False
             self._ticker.wake()
         else:
             self._save_ticks(has_tick=has_tick)
+        if has_tick:
+            self._choose_witnesses()
         while self._unsent:
             if not self._state_machine.offer(self._unsent[0]):
                 return self._wait_for_state_machine
@@ -211,6 +223,18 @@ class RaftActor:
         if self._snapshot_work or self._install is not None:
             self._hand_to_checkpointer()
         return trio.lowlevel.checkpoint if more_committed else None
+
+    def _choose_witnesses(self) -> None:
+        """An idle node must notice reads, because only ticks repeat a lost request."""
+        if (witnesses := self._core.witnesses()) and not (self._published.is_idle or self._is_disk_full):
+            self._term_checks.tick(witnesses)
+        else:
+            self._take_reads_over()
+
+    def _take_reads_over(self) -> None:
+        for reply in self._term_checks.stop():
+            if not self._inbox.offer(ReadAsk(reply)):
+                reply.answer(busy_error())
 
     def _save_ticks(self, *, has_tick: bool) -> None:
         """The turn has brought no work, so the node may sleep."""
@@ -234,6 +258,8 @@ class RaftActor:
         effects = self._core.step(events_, clock_ms, self._now_ms)
         self._published.standing = standing = self._core.standing()
         self._workers.note_standing(standing)
+        if effects.leader_change is not None or effects.membership is not None:
+            self._take_reads_over()
         if self._log_needs.value.set_aside:
             self._release_room()
         if abandoned:
@@ -585,7 +611,7 @@ class RaftActor:
                         view.answer(stopping)
         for proposer in self._proposers.values():
             proposer.answer(OutcomeUnknownError("the node stopped before the write was confirmed"))
-        for readers in self._readers.values():
+        for readers in (*self._readers.values(), self._term_checks.stop()):
             for reader in readers:
                 reader.answer(stopping)
         self._operators.refuse_all(stopping)

@@ -26,6 +26,7 @@ lazy from mynode.session.tickets import has_temporary_schema
 _BY_CIRCUMSTANCE: Final = ("08", "25", "40", "53", "55", "57", "58", "72")
 """The classes of errors that tell nothing about the data, and that a replay would not meet again."""
 _ENTRY_BYTES: Final = 500
+_FEW_BYTES: Final = 32
 _NO_TRAIL: Final = Trail()
 
 
@@ -75,24 +76,34 @@ class Digest:
         return self.value()
 
 
+def digest_of(final: StatementReply, earlier: Digest | None) -> bytes:
+    """That of a whole answer. `earlier` has its other parts, if there are any. A mere count stands for itself."""
+    if earlier is None and not (final.columns or final.rows or final.parameter_types):
+        done = final.completion
+        if done is not None and done.runs == 1 and not (done.notices or done.counts):
+            return done.tag.encode()
+    return (earlier or Digest()).ending(final)
+
+
 class Entry(Frozen):
     """A statement to replay. Without a digest, it only has to fail.
 
-    Its rows of parameters are kept in msgpack, since objects would take ten times as much memory.
+    Unless its parameters are few, they are kept in `rows`, in msgpack. Objects would take ten times as much memory.
     """
 
-    bare: StatementRequest
+    sent: StatementRequest
     rows: bytes
+    draws: bytes
     names: Names | None
     digest: bytes | None
 
     @property
     def request(self) -> StatementRequest:
-        """The request with its parameters."""
+        """The request for the replay."""
         if not self.rows:
-            return self.bare
+            return replace(self.sent, draws=self.draws, runs_ahead=False)
         rows = msgpack.unpackb(self.rows, use_list=False, ext_hook=unpack_stored)
-        return replace(self.bare, parameters=rows[0], more=rows[1:])
+        return replace(self.sent, parameters=rows[0], more=rows[1:], draws=self.draws, runs_ahead=False)
 
 
 @dataclass(slots=True)
@@ -158,7 +169,8 @@ class Journal:
         self, request: StatementRequest | None, names: Names | None, reply: StatementReply, told: Digest | None
     ) -> None:
         """The client gets this final reply. `told` has the earlier parts. A BEGIN needs no `request`."""
-        self.follow(reply.trail)
+        if reply.trail is not None:
+            self.follow(reply.trail)
         if reply.transaction is TransactionStatus.IDLE:
             if self.is_open:
                 self.is_open, self._opening = False, None
@@ -190,7 +202,7 @@ class Journal:
                 return
             request, digest = failing(request), None
         else:
-            digest = (told or Digest()).ending(reply)
+            digest = digest_of(reply, told)
         more = request.more if reply.completion is None else request.more[: reply.completion.runs - 1]
         try:
             rows = pack((request.parameters, *more)) if request.parameters or more else b""
@@ -204,9 +216,10 @@ class Journal:
         self._sent_bytes += len(request.sql) + len(rows)
         self._size_bytes += size
         self._budget.left_bytes -= size
-        entries.append(
-            Entry(replace(request, parameters=(), more=(), draws=draws, runs_ahead=False), rows, names, digest)
-        )
+        if len(rows) > _FEW_BYTES or request.more:
+            entries.append(Entry(replace(request, parameters=(), more=()), rows, draws, names, digest))
+        else:
+            entries.append(Entry(request, b"", draws, names, digest))
         if self._sent_bytes > JOURNAL_BYTES or len(entries) > JOURNAL_STATEMENTS or self._budget.left_bytes < 0:
             self.forget()
 

@@ -26,13 +26,13 @@ from __future__ import annotations
 
 from collections import deque
 from collections.abc import Callable, Collection
-from dataclasses import dataclass
 from enum import Enum, auto
 from math import inf
 from random import Random
 from typing import Final, Protocol
 
 import trio
+from msgspec import Struct
 from msgspec.structs import replace
 
 from mynode.base.errors import (
@@ -53,7 +53,7 @@ from mynode.base.sql_errors import (
     SerializationFailureError,
 )
 from mynode.client.backoff import Backoff
-from mynode.client.journal import Digest, Journal, Names, failing
+from mynode.client.journal import Digest, Journal, Names, digest_of, failing
 from mynode.client.limit import Limit
 from mynode.client.link import Attention, Link
 from mynode.client.nodes import Node, NodeSet
@@ -112,8 +112,7 @@ class Mobility(Enum):
     """It ends. So does every session whose node issues no tickets, as an embedded one."""
 
 
-@dataclass(slots=True, eq=False)
-class _Pending:
+class _Pending(Struct, eq=False):
     """A statement without a final reply.
 
     Attributes:
@@ -292,24 +291,25 @@ class LastingSession:
 
     # --- sending and receiving ----------------------------------------------------------------------------------------
 
-    def _post(self, link: Link, request: StatementRequest, names: Names | None, *, runs_ahead: bool = False) -> int:
+    def _post(self, link: Link, request: StatementRequest, names: Names | None, runs_ahead: bool = False) -> int:
         """Send the request under the next number, which this returns."""
         if names is not self._told_names and names is not None:
             link.post(names.since(self._told_names, self.id))
             self._told_names = names
-        self.sequence += 1
-        self._floor = max(self._floor, link.version)
+        self.sequence = sequence = self.sequence + 1
+        if link.version > self._floor:
+            self._floor = link.version
         link.post(
             replace(
                 request,
                 session_id=self.id,
-                sequence=self.sequence,
-                floor=max(self._floor, request.floor),
+                sequence=sequence,
+                floor=self._floor if self._floor > request.floor else request.floor,
                 runs_ahead=runs_ahead,
                 transaction=request.transaction and self._transaction,
             )
         )
-        return self.sequence
+        return sequence
 
     def _send(self, link: Link, pending: _Pending) -> None:
         request, is_first = pending.request, pending is self._pending[0]
@@ -319,7 +319,7 @@ class LastingSession:
             return
         if pending.failure is not None:
             request = failing(request)
-        pending.sent_as = self._post(link, request, pending.names, runs_ahead=request.runs_ahead and not is_first)
+        pending.sent_as = self._post(link, request, pending.names, request.runs_ahead and not is_first)
         pending.first_sent_as, pending.floor = pending.first_sent_as or pending.sent_as, self._floor
         if pending.is_cancelled:
             link.post(CancelRequest(self.id, pending.sent_as))
@@ -331,7 +331,10 @@ class LastingSession:
                 self._arrived.append(message)
                 self._task.unpark()
             elif self._pending and message.sequence >= self._pending[0].sent_as:
-                self._take(self._pending[0], message)
+                if message.completion is not None:
+                    self._finish(message)
+                else:
+                    self._take(self._pending[0], message)
         elif isinstance(message, Told) and self._has_arrived_by_now():
             self.journal.heard = max(self.journal.heard, message.signal.version)
             self._is_listening = message.signal.is_listening
@@ -427,7 +430,8 @@ class LastingSession:
             self._place_locks(self.link, is_new=True)
         elif self._is_holder and not journal.entries:
             self._place_locks(None)
-        self._floor = max(self._floor, reply.version)
+        if reply.version > self._floor:
+            self._floor = reply.version
         sequence = pending.request.sequence
         self._owner.deliver(reply if reply.sequence == sequence else replace(reply, sequence=sequence))
 
@@ -647,14 +651,14 @@ class LastingSession:
             return False
         for entry in entries:
             self._post(link, entry.request, entry.names)
-            digest = Digest()
+            earlier = None
             while not (reply := await self._next_reply()).is_final:
-                digest.add(reply)
+                (earlier := earlier or Digest()).add(reply)
                 link.post(Credit(self.id))
             if _blames_node(reply):
                 raise _NodeFailed
             self.journal.follow(reply.trail)
-            if entry.digest not in (None, digest.ending(reply)):
+            if entry.digest not in (None, digest_of(reply, earlier)):
                 self._counters.differed += 1
                 return False
         self._counters.replayed += 1

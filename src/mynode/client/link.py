@@ -11,13 +11,13 @@ from typing import Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
 from mynode.base.ids import SessionId, Version
 from mynode.client.options import ClientOptions
 from mynode.client.transport import Checked, TransportStream
 from mynode.loop.dispatcher import Wait
+from mynode.loop.turns import Turns
 from mynode.session.api import CloseRequest, KnownMembers
 from mynode.session.relay import Leave, Ping, Pong, RelayReply, RelayRequest
 
@@ -84,7 +84,8 @@ class Link:
         self.followers: dict[SessionId, Follower] = {}
         self.pong: Pong | None = None
         self.version: Version = 0
-        self.heard_at = self.ready_at = trio.current_time()
+        self._clock = trio.lowlevel.current_clock().current_time
+        self.heard_at = self.ready_at = self._clock()
         self._posted: list[RelayRequest] = []
         self._leaves: list[Leave] = []
         """For the followers that it had when it failed. A node that still hears them keeps their locks for the move."""
@@ -96,8 +97,9 @@ class Link:
         self._options = options
         self._on_members = on_members
         self._direct = direct = stream.direct
-        self._work: Inbox[None] = Inbox(1, dispatcher=None if direct is None else direct.dispatcher)
-        """Has a message once there is something to send."""
+        self._sender = Turns(None if direct is None else direct.dispatcher)
+        self._are_tasks_awake = False
+        """Whether `_owed` and `_followed` are both set."""
         self._owed = trio.Event()
         self._frames_heard = 0
         self._failure: str | None = None
@@ -136,11 +138,12 @@ class Link:
     def post(self, request: RelayRequest) -> None:
         """Queue a message of a follower. If the link is broken, it is dropped."""
         if self._failure is None:
-            if not self._posted:
-                self._work.offer(None)
+            self._posted.append(request)
+            self._sender.wake()
+            if not self._are_tasks_awake:
+                self._are_tasks_awake = True
                 self._owed.set()
                 self._followed.set()
-            self._posted.append(request)
 
     def fail(self, reason: str, kind: type[ConnectionFailedError] = ConnectionFailedError) -> None:
         """Break the link: every follower loses it with `kind(reason)`, and `run` returns."""
@@ -162,7 +165,7 @@ class Link:
         try:
             with self._scope:
                 async with trio.open_nursery() as nursery:
-                    nursery.start_soon(self._until_failure, partial(self._work.serve, self._send_frame))
+                    nursery.start_soon(self._until_failure, partial(self._sender.serve, self._send_frame))
                     nursery.start_soon(self._until_failure, self._receive_frames)
                     nursery.start_soon(self._until_failure, self._watch)
                     nursery.start_soon(self._until_failure, self._ping)
@@ -189,7 +192,7 @@ class Link:
         except MyNodeError as error:
             self.fail(error.message)
 
-    def _send_frame(self, _: list[None]) -> Wait | None:
+    def _send_frame(self) -> Wait | None:
         if not (frame := self._posted):
             return None
         self._posted = []
@@ -208,16 +211,17 @@ class Link:
 
     def _take(self, replies: Sequence[Checked]) -> None:
         self._frames_heard += 1
-        self.heard_at = trio.current_time()
+        self.heard_at = self._clock()
         for reply in replies:
-            if isinstance(reply, KnownMembers):
-                self._on_members(reply)
-            elif isinstance(reply, Pong):
+            if isinstance(reply, Pong):
                 self.pong, self.version = reply, reply.version
                 self.ready_at = self.heard_at if reply.is_ready else self.ready_at
+            elif isinstance(reply, KnownMembers):
+                self._on_members(reply)
             elif (follower := self.followers.get(reply.session_id)) is not None:
                 follower.receive(reply)
-        self._greeted.set()
+        if self._frames_heard == 1:
+            self._greeted.set()
 
     def _is_wanted(self, attention: Attention) -> bool:
         return any(follower.attention >= attention for follower in self.followers.values())
@@ -228,7 +232,7 @@ class Link:
         unready = overdue = 0  # Counting pings instead of seconds forgives a client that was paused itself.
         while True:
             while not (self._options.watches_all_nodes or self._is_wanted(Attention.READY)):
-                self._followed, unready, overdue = trio.Event(), 0, 0
+                self._followed, self._are_tasks_awake, unready, overdue = trio.Event(), False, 0, 0
                 await self._followed.wait()
                 self.ready_at = trio.current_time()  # Nobody has pinged.
                 await trio.sleep(PING_S)  # Most statements are over by then.
@@ -250,7 +254,7 @@ class Link:
             heard = self._frames_heard
             await trio.sleep(min(self._options.probe_after, 2 * PING_S if self._is_wanted(Attention.READY) else inf))
             if not (self._options.watches_all_nodes or self._is_wanted(Attention.ALIVE)):
-                self._owed = trio.Event()
+                self._owed, self._are_tasks_awake = trio.Event(), False
             elif heard == self._frames_heard:
                 with trio.move_on_after(self._options.probe_timeout) as probing:
                     await self._probe()

@@ -50,13 +50,13 @@ class EmbeddedStream:
 
     async def receive(self) -> Sequence[RelayReply]:
         if self._take is not None:
-            await self._relay.news.serve(self._hand_on)
+            await self._relay.serve(self._hand_on)
         replies = await self._relay.replies()
-        if self._relay.take_members() is None and not replies:
+        if self._relay.take_facts()[0] is None and not replies:
             raise ConnectionFailedError(_STOPPED)
         return replies
 
-    def _hand_on(self, _: list[None]) -> None:
+    def _hand_on(self) -> None:
         if (replies := self._relay.take_replies()) and self._take is not None:
             self._take(replies)
         if self._relay.is_closed:

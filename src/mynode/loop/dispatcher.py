@@ -8,7 +8,6 @@ function, its *turn*:
 
 from __future__ import annotations
 
-from collections import deque
 from collections.abc import Awaitable, Callable
 from typing import Final, Protocol, TypeAlias
 
@@ -54,7 +53,7 @@ class Dispatcher:
 
     def __init__(self) -> None:
         self.depth = 0
-        self.due: deque[Actor] = deque()
+        self.due: list[Actor] = []
         self.next_poll: list[Actor] | None = None
 
     def __enter__(self) -> None:
@@ -62,13 +61,18 @@ class Dispatcher:
 
     def __exit__(self, *_: object) -> None:
         try:
-            if self.depth == 1 and (due := self.due):
-                for _turn in range(MOST_TURNS):
-                    for _actor in range(len(due)):
-                        due.popleft().take_turn()
-                    if not due:
-                        return
-                while due:
-                    due.popleft().hand_over(trio.lowlevel.checkpoint)
+            if self.depth == 1 and self.due:
+                self.run_due()
         finally:
             self.depth -= 1
+
+    def run_due(self) -> None:
+        """What the end of the outermost block does."""
+        left = MOST_TURNS
+        while due := self.due:
+            self.due, left = [], left - 1
+            for actor in due:
+                if left < 0:
+                    actor.hand_over(trio.lowlevel.checkpoint)
+                else:
+                    actor.take_turn()

@@ -19,12 +19,13 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from contextvars import ContextVar
 from functools import partial
+from time import perf_counter
 from typing import Any, Final
 
 import trio
 
 from mynode.base.invariant import unreachable
-from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.dispatcher import Actor, Dispatcher
 from mynode.loop.watch import LoopWatch
 
 READABLE: Final = 1
@@ -139,15 +140,19 @@ class EpollPoller(Poller):
         trios_epoll, next_deadline = trios_waits()
         self.watch(trios_epoll, READABLE, partial(runnable.add, trio.lowlevel.current_task()))
         poll, readers, dispatcher, watch = self._epoll.poll, self._ready[READABLE], self.dispatcher, self.loop_watch
-        time_until = trio.lowlevel.current_clock().deadline_to_sleep_time
-        later = dispatcher.next_poll = []
+        offset_s = trio.current_time() - perf_counter()  # Trio's clock is this one, with an offset.
+        later: list[Actor] = []
+        dispatcher.next_poll = later
         while True:
-            left_s = min(time_until(next_deadline()), _LONGEST_SLEEP_S)
-            timeout = 0 if runnable or later or left_s <= 0 else left_s
-            watch.before_io_wait(timeout)
+            watch.waited_from_s = now_s = perf_counter()
+            left_s = next_deadline() - offset_s - now_s
+            timeout = (
+                0 if runnable or later or left_s <= 0 else left_s if left_s < _LONGEST_SLEEP_S else _LONGEST_SLEEP_S
+            )
             events = poll(timeout)
             watch.after_io_wait(timeout)
-            with dispatcher:
+            dispatcher.depth = 1
+            try:
                 for descriptor, found in events:
                     if found != READABLE:
                         self._call_for(descriptor, found)
@@ -156,6 +161,9 @@ class EpollPoller(Poller):
                 if later:
                     dispatcher.due += later
                     later.clear()
+                dispatcher.run_due()
+            finally:
+                dispatcher.depth = 0
             if runnable or left_s <= 0 or (timeout and not events):
                 await trio.lowlevel.checkpoint()
 

@@ -16,19 +16,22 @@ class LoopWatch(trio.abc.Instrument):
 
     Attributes:
         wakes: how often the loop has looked at its sockets.
+        waited_from_s: when the last wait began.
     """
 
     def __init__(self) -> None:
         self.wakes = 0
-        self._busy_s, self._looked_s = 0.0, perf_counter()
+        self._busy_s = 0.0
+        self._looked_s = self.waited_from_s = perf_counter()
 
     def before_io_wait(self, timeout: float) -> None:
         """A wait begins."""
-        self._busy_s += perf_counter() - self._looked_s
+        self.waited_from_s = perf_counter()
 
     def after_io_wait(self, timeout: float) -> None:
         """It has ended."""
         self.wakes += 1
+        self._busy_s += self.waited_from_s - self._looked_s
         self._looked_s = perf_counter()
 
     def is_busy(self) -> bool:

@@ -100,6 +100,7 @@ from mynode.actors.shared.gate_preview import GatePreview
 from mynode.actors.shared.health import Health, Trouble
 from mynode.actors.shared.links import PeerLinks
 from mynode.actors.shared.releases import PeerReleases
+from mynode.actors.shared.term_checks import TermChecks
 from mynode.actors.shared.timekeeper import Timekeeper
 from mynode.actors.shared.tracer import Tracer
 from mynode.actors.shared.witness import Witness
@@ -136,7 +137,7 @@ from mynode.raft.core import RaftCore
 from mynode.raft.effects import NO_FORMER_LOG, RaftStatus, Role, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import Membership, MembershipChange, decode_membership
-from mynode.raft.messages import Message
+from mynode.raft.messages import Message, ReadIndexRequest, ReadIndexResponse
 from mynode.session.batch import Batches
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.storage.data_directory import ever_uses_leases
@@ -216,6 +217,13 @@ class Node:
 
         self.raft = PublishedRaft(core.standing(), core.membership)
         self.newest_view = NewestView(machine.view())
+        self._term_checks = TermChecks(
+            links=self._links,
+            published=self.raft,
+            newest=self.newest_view,
+            state_machine=self._state_inbox,
+            random=surroundings.random,
+        )
         self._compacted = Published[Version](0)
         self._silent = Published[frozenset[NodeId]](frozenset())
         self._upgrade_warnings = Published[tuple[str, ...]](())
@@ -317,6 +325,7 @@ class Node:
             temporary_files=TemporaryFiles(files.disk, space.check_temporary),
             node_cache=lambda: space.engine.cache,
             refusal=partial(_refusal, self.health, self.raft),
+            ask_witnesses=self._term_checks.ask,
             workers=self.workers,
         )
         return SqlHalf(self._identity, core, self._surroundings, limits)
@@ -402,6 +411,7 @@ class Node:
             health=self.health,
             tracer=self.tracer,
             space=self.space,
+            term_checks=self._term_checks,
             workers=self.workers,
         )
 
@@ -720,7 +730,12 @@ class Node:
             refuse(reason)
             return
         for_raft: list[Message] = []
+        checks = self._term_checks
         for message in messages:
+            if type(message) is ReadIndexResponse and checks.counts(sender, message):
+                continue
+            if type(message) is ReadIndexRequest and not self.displaced.is_set() and checks.answers(sender, message):
+                continue
             if isinstance(message, Message):
                 for_raft.append(message)
                 continue
@@ -745,7 +760,7 @@ class Node:
                     self._space_inbox.offer(PeerRoom(sender, message))
                 case TraceRequest() | TraceResponse():
                     self.tracer.receive(sender, message)
-        if for_raft and len(self._raft_inbox) < PEER_INBOX_MESSAGES and not self.displaced.is_set():
+        if for_raft and self._raft_inbox.waiting < PEER_INBOX_MESSAGES and not self.displaced.is_set():
             self._raft_inbox.offer(FromPeer(sender, tuple(for_raft), refuse))
 
     def greet(self, sender: NodeId, address: Address | None, hello: Hello) -> None:

@@ -391,6 +391,9 @@ class PostgresConnection:
         if self._exchange.share.is_too_large:  # The connection must end before the outcome can become unknown.
             await in_task(trio.lowlevel.checkpoint)
         known = self._portals.get(request.portal)
+        if known is not None and known.completion is not None and known.statement.kind is Kind.TRANSACTION_END:
+            del self._portals[known.name]  # It has ended itself, which a proxy is not told.
+            known = None
         if request.describes and (known is None or known.completion is not None):
             await self._describe(Describe(True, request.portal))
         elif request.describes and known is not None:

@@ -152,22 +152,21 @@ class ProxyConnection:
 
         Waiting parts with records become one, because few of them take nearly as long to encode as many.
         """
-        self._taken_bytes = 0
-        reply = self._next_reply()
+        reply, self._taken_bytes = self.waiting.popleft(), self._sizes.popleft()
+        self._has_taken_part = reply.completion is None and reply.error is None
+        if self._has_taken_part:
+            self.session.took_part()
         if type(rows := reply.rows) is not StoredRows:
             return reply
         while self.waiting and not reply.is_final and type(more := self.waiting[0].rows) is StoredRows:
             rows = StoredRows([*rows.records, *more.records], rows.slots, decode_records)
-            reply = replace(self._next_reply(), columns=reply.columns, rows=rows)
+            self._taken_bytes += self._sizes.popleft()
+            reply = replace(self.waiting.popleft(), columns=reply.columns, rows=rows)
+            self._has_taken_part = not reply.is_final
+            if self._has_taken_part:
+                self.session.took_part()
         if len(rows) < _FEW_RECORDS:
             self._taken_bytes = _size_of(reply := replace(reply, rows=list(rows)))
-        return reply
-
-    def _next_reply(self) -> StatementReply:
-        self._taken_bytes += self._sizes.popleft()
-        self._has_taken_part = not (reply := self.waiting.popleft()).is_final
-        if self._has_taken_part:
-            self.session.took_part()
         return reply
 
     def take_signals(self) -> list[tuple[SessionId, Signal]]:
@@ -189,13 +188,15 @@ class ProxyConnection:
         self.on_news()
 
     def _names_now(self) -> NamesAtOnce:
+        """The unnamed portal matters to the node only while another portal can run."""
         names, known = self.client.names, self._names
         if not isinstance(names, Names):
             return known
-        if (unnamed := names.statements.get("")) is None:
-            self._statements.pop("", None)
-        else:
+        has_named_portal = len(names.portals) > ("" in names.portals)
+        if (unnamed := names.statements.get("")) is not self._statements.get(""):
             self._statements[""] = unnamed  # No SQL can name it, so it does not count as a change.
+            if unnamed is None:
+                del self._statements[""]
         statements = known.statements
         if names.statements != self._statements:
             before, self._statements = self._statements, dict(names.statements)
@@ -204,10 +205,11 @@ class ProxyConnection:
                 for name, each in names.statements.items()
                 if name
             }
-        elif (names.binds, len(names.portals), self.client.copy) == (known.binds, len(known.portals), known.copy):
+        elif not (has_named_portal or known.portals) and self.client.copy == known.copy:
             return known
-        portals = {name: each.number for name, each in names.portals.items()}
-        self._names = NamesAtOnce(statements, portals, names.binds, self.client.copy)
+        portals = {name: each.number for name, each in names.portals.items()} if has_named_portal else {}
+        if (statements, portals, self.client.copy) != (known.statements, known.portals, known.copy):
+            self._names = NamesAtOnce(statements, portals, names.binds, self.client.copy)
         return self._names
 
     # --- for the session ----------------------------------------------------------------------------------------------

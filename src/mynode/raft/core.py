@@ -241,6 +241,14 @@ class RaftCore:
             role, state.term, state.commit, log.last_index, log.last_term, log.durable_index, has_lease, until_ms
         )
 
+    def witnesses(self) -> list[NodeId]:
+        """Followers whose present terms prove that `Standing.commit` is a read index; empty if each read must ask.
+
+        This holds until `Effects.leader_change` or `Effects.membership`. With leases, rounds must also renew them.
+        """
+        leadership = self._leadership
+        return [] if leadership is None or self._state.config.lease_reads else leadership.witnesses()
+
     def status(self) -> RaftStatus:
         """What this node knows now, for operators and tests."""
         state, log = self._state, self._state.log

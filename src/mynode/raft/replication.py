@@ -124,6 +124,13 @@ class Leadership:
         """
         return self._begin_round(self._quorum(_quickness, asker))
 
+    def witnesses(self) -> list[NodeId]:
+        """The peers that `ask_quorum` would ask for this node. Empty until an entry of this term is committed."""
+        state = self._state
+        return (
+            [] if state.commit < self.first_index else [each.peer for each in self._quorum(_quickness, state.node_id)]
+        )
+
     def _quorum(self, key: Callable[[Progress], tuple[int, ...]], known: NodeId | None = None) -> list[Progress]:
         """The voters with the highest keys, just enough to form a quorum with this node and the known one."""
         voters = self._state.membership.voters

@@ -25,7 +25,7 @@ from mynode.base.security.access import PLAIN, Access
 from mynode.base.security.certificates import Certificates, name_of_node
 from mynode.base.security.cluster_token import NONCE_BYTES, PROOF, ClusterToken, Greeting
 from mynode.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio
-from mynode.rpc.direct import buffer_of, send_nowait
+from mynode.rpc.direct import DirectBuffer, DirectSender, buffer_of
 from mynode.rpc.errors import error_of
 from mynode.rpc.generated.mynode.v1 import GreetRequest
 from mynode.rpc.http2 import BoundedChannel
@@ -177,6 +177,8 @@ class StreamCall[Request: ProtoMessage, Response: ProtoMessage]:
         self._received: Crossing[bytes] = Crossing(self._taken)
         self._stream: Stream[Request, Response] | None = None
         self.take_at_once: Callable[[bytes], bool] | None = None
+        self._sender: DirectSender | None = None
+        self._buffer: DirectBuffer | None = None
         self._accepted = trio.Event()
         self._error: ConnectionFailedError | None = None
         self._sending: trio.CancelScope | None = None
@@ -224,7 +226,8 @@ class StreamCall[Request: ProtoMessage, Response: ProtoMessage]:
 
     def _taken(self) -> None:
         if self._stream is not None:
-            buffer_of(stream_of(self._stream)).acknowledge()
+            self._buffer = self._buffer or buffer_of(stream_of(self._stream))
+            self._buffer.acknowledge()
 
     def _end(self, error: ConnectionFailedError) -> None:
         if self._error is None:
@@ -243,11 +246,13 @@ class StreamCall[Request: ProtoMessage, Response: ProtoMessage]:
         if self._error is not None and self._stream is None:
             raise self._error
 
-    def send_nowait(self, message: bytes) -> bool:
-        """Send one encoded message if that needs no waiting; otherwise return False."""
+    def send_nowait(self, field: int, value: bytes) -> bool:
+        """Send a message with only this field, which is always the same. Returns False if that would need a wait."""
         if self._error is not None or self._stream is None or self._sending is not None:
             return False
-        return send_nowait(stream_of(self._stream), message)
+        if self._sender is None:
+            self._sender = DirectSender(stream_of(self._stream), field)
+        return self._sender.send_nowait(value)
 
     async def send(self, message: Request | Encoded) -> None:
         """Send one message; waits while the other side reads too slowly. Only one task may send at a time.

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Sequence
 from contextlib import AsyncExitStack
 from functools import partial
-from itertools import chain
 from typing import Final
 
 from mynode.actors.plumbing.ports import NodeStatus
@@ -17,12 +16,12 @@ from mynode.base.sql_errors import SqlError
 from mynode.loop.dispatcher import Wait
 from mynode.loop.poller import current_poller
 from mynode.mvcc.cluster_identity import ClusterIdentity
-from mynode.rpc.batches import pack_batches
+from mynode.rpc.batches import pack_batch, pack_batches
 from mynode.rpc.call import StreamCall, open_call
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.methods import ROAM, Method
 from mynode.rpc.operator import ask_status
-from mynode.rpc.protobuf import SESSION_BATCH, delimited, only_value
+from mynode.rpc.protobuf import SESSION_BATCH, only_value
 from mynode.rpc.relay_codec import ClientCodec
 from mynode.session.api import ErrorInfo, KnownMembers, StatementReply, StatementRequest
 from mynode.session.relay import Ping, RelayReply, RelayRequest
@@ -92,15 +91,15 @@ class GrpcSessionStream:
 
     def begin_send(self, requests: Sequence[RelayRequest]) -> Wait | None:
         """See `DirectStream`."""
-        batches = pack_batches(self._encoded(requests), FRAME_BYTES)
-        for batch in batches:
-            if not self._call.send_nowait(delimited(SESSION_BATCH, batch)):
-                return partial(self._send_slowly, chain((batch,), batches))
-        return None
+        items = self._encoded(requests)
+        if sum(map(len, items)) < FRAME_BYTES // 2 and self._call.send_nowait(SESSION_BATCH, pack_batch(items)):
+            return None
+        return partial(self._send_slowly, pack_batches(items, FRAME_BYTES))
 
     async def _send_slowly(self, batches: Iterable[bytes]) -> None:
         for batch in batches:
-            await self._call.send(SessionFrame(batch=batch))
+            if not self._call.send_nowait(SESSION_BATCH, batch):
+                await self._call.send(SessionFrame(batch=batch))
 
     def divert(self, take: Callable[[Sequence[RelayReply]], None] | None) -> None:
         """See `DirectStream`."""

@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from struct import Struct
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
@@ -28,8 +28,13 @@ from mynode.base.invariant import unreachable
 from mynode.base.limits import KIB, LONG_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.rpc.internals import count_answer, count_received, count_sent, http2_of, stream_of, transport_of
 from mynode.rpc.protobuf import DELIMITED, field_tag, varint
+from mynode.rpc.transport import PolledTransport
 
 PREFIX: Final = Struct(">?I")
+_pack_prefix: Final = PREFIX.pack
+_SHORT_HEAD: Final = Struct(">IBI?IBB").pack
+_LONGER_HEAD: Final = Struct(">IBI?IBBB").pack
+"""The header of a frame, the prefix of its message, and the tag and the length of that message's only field."""
 _FRAME: Final = Struct(">IBI")
 """The header of a frame: 256 * length + type, flags, stream id."""
 _HEADERS: Final = 1
@@ -84,18 +89,28 @@ class DirectBuffer:
     def add(self, data: bytes, ack_size: int) -> None:
         """The connection has received these bytes. `ack_size` includes padding."""
         self._unacknowledged += ack_size
-        if self._take is None or self._end is None:
+        if (take := self._take) is None or (end := self._end) is None:
             self._data += data
             self._changed.set()
-        elif not self._end.done():
+        elif not end.done():
             try:
-                self._deliver(data, self._take)
+                if (
+                    self._data
+                    or not 0 <= (size := len(data) - 5) <= self._most_bytes
+                    or data[:5] != _pack_prefix(False, size)
+                ):
+                    self._deliver(data, take)
+                else:  # one whole message
+                    self._is_taken = False
+                    take(data[5:])
             except Exception as error:
                 self._data.clear()
-                self._end.set_exception(error)
+                end.set_exception(error)
         if self._data or self._kept:
             self._tell_kept()
-        if self._end is not None and (not self._holds_back or self._is_taken or self._end.done()):
+        if self._unacknowledged < ACKNOWLEDGED_AT_ONCE or self._end is None:
+            return
+        if not self._holds_back or self._is_taken or self._end.done():
             self.acknowledge()
 
     def eof(self) -> None:
@@ -222,25 +237,23 @@ def buffer_of(stream: Stream) -> DirectBuffer:
 class PlainFrames:
     """Hands the DATA frames that a connection receives to their streams. A long one goes there piece by piece."""
 
-    __slots__ = ("_left", "_processor", "_stream_id")
+    __slots__ = ("_http2", "_left", "_processor", "_stream_id")
 
     def __init__(self, processor: EventsProcessor) -> None:
-        self._processor = processor
+        self._processor, self._http2 = processor, http2_of(processor.connection)
         self._stream_id = self._left = 0
         """The stream of the last frame, and how many of its bytes have not arrived yet."""
 
     def receive(self, data: bytes) -> bytes:
         """Take the DATA frames at the beginning of `data`. Returns the rest, which is for h2."""
-        processor = self._processor
-        start, http2 = self._continue(data) if self._left else 0, http2_of(processor.connection)
-        while (body := start + _FRAME.size) <= len(data):
+        start, end = self._continue(data) if self._left else 0, len(data)
+        while (body := start + 9) <= end:
             length_and_type, flags, stream_id = _FRAME.unpack_from(data, start)
-            size, stream = length_and_type >> 8, processor.streams.get(stream_id)
-            if length_and_type & 0xFF or flags or stream is None or not count_received(http2, stream_id, size):
+            size, stream = length_and_type >> 8, self._processor.streams.get(stream_id)
+            if length_and_type & 0xFF or flags or stream is None or not count_received(self._http2, stream_id, size):
                 break
-            start = body + size
-            if start > len(data):
-                self._stream_id, self._left, size = stream_id, start - len(data), len(data) - body
+            if (start := body + size) > end:
+                self._stream_id, self._left, size = stream_id, start - end, end - body
             stream.buffer.add(data[body:start], size)
         return data[start:]
 
@@ -255,16 +268,31 @@ class PlainFrames:
         return size
 
 
-def send_nowait(stream: Stream, message: bytes) -> bool:
-    """Send an encoded message in one frame. Returns False, and sends nothing, if that is not possible now.
+class DirectSender:
+    """Sends messages that have only one field of bytes, each in one frame. The stream's headers must be sent."""
 
-    The stream's headers must be sent, and no other message may be half sent.
-    """
-    connection, size = stream.connection, PREFIX.size + len(message)
-    if stream.id is None or not _is_writable(connection) or not count_sent(http2_of(connection), stream.id, size):
-        return False
-    transport_of(connection).write(_data_frame(stream.id, message))
-    return True
+    __slots__ = ("_http2", "_id", "_tag", "_transport")
+
+    def __init__(self, stream: Stream, field: int) -> None:
+        self._id, self._tag = stream.id or unreachable("the stream is open"), field_tag(field, DELIMITED)
+        self._http2 = http2_of(stream.connection)
+        self._transport = cast("PolledTransport", transport_of(stream.connection))
+
+    def send_nowait(self, value: bytes) -> bool:
+        """Returns False, and sends nothing, if that is not possible now. No other message may be half sent."""
+        if (size := len(value)) < 0x80:
+            head = _SHORT_HEAD((size + 7) << 8, 0, self._id, False, size + 2, self._tag, size)
+        elif size < 0x4000:
+            head = _LONGER_HEAD((size + 8) << 8, 0, self._id, False, size + 3, self._tag, size & 0x7F | 0x80, size >> 7)
+        elif size > self._http2.max_outbound_frame_size:
+            return False
+        else:
+            field = b"%c%b" % (self._tag, varint(size))
+            head = _frame_head(self._id, len(field) + size) + field
+        if not (self._transport.is_writable and count_sent(self._http2, self._id, len(head) - 9 + size)):
+            return False
+        self._transport.write(head + value)
+        return True
 
 
 def answer_nowait(call: ServerCall[Any, Any], message: bytes) -> bool:
@@ -277,7 +305,7 @@ def answer_nowait(call: ServerCall[Any, Any], message: bytes) -> bool:
         return False
     headers = _FRAME.pack(len(_OK_HEADERS) << 8 | _HEADERS, _END_HEADERS, stream.id) + _OK_HEADERS
     trailers = _FRAME.pack(len(_OK_TRAILERS) << 8 | _HEADERS, _END_HEADERS | _END_STREAM, stream.id) + _OK_TRAILERS
-    transport_of(stream.connection).write(headers + _data_frame(stream.id, message) + trailers)
+    transport_of(stream.connection).write(headers + _frame_head(stream.id, len(message)) + message + trailers)
     return True
 
 
@@ -285,8 +313,8 @@ def _is_writable(connection: Connection) -> bool:
     return not connection.is_closing() and connection.write_ready.is_set()
 
 
-def _data_frame(stream_id: int, message: bytes) -> bytes:
-    return _FRAME.pack((PREFIX.size + len(message)) << 8, 0, stream_id) + PREFIX.pack(False, len(message)) + message
+def _frame_head(stream_id: int, message_bytes: int) -> bytes:
+    return _FRAME.pack((PREFIX.size + message_bytes) << 8, 0, stream_id) + PREFIX.pack(False, message_bytes)
 
 
 async def send_long(stream: Stream, field: int, *parts: bytes) -> None:

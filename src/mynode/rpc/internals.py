@@ -98,7 +98,7 @@ def incomplete_bytes(http2: H2Connection) -> tuple[int, int]:
 
 
 def count_received(http2: H2Connection, stream_id: int, size: int) -> bool:
-    """Count a DATA frame without flags for flow control, as if h2 had read it. Raises `FlowControlError`.
+    """Count a DATA frame without flags for flow control, as if h2 had read it.
 
     Returns False if h2 must read the bytes itself: it is within a frame or headers, or has more to check.
     """
@@ -108,8 +108,11 @@ def count_received(http2: H2Connection, stream_id: int, size: int) -> bool:
     machine = stream.state_machine
     if machine.state is not _OPEN or not machine.headers_received or stream._expected_content_length is not None:
         return False
-    http2._inbound_flow_control_window_manager.window_consumed(size)
-    stream._inbound_window_manager.window_consumed(size)
+    whole, own = http2._inbound_flow_control_window_manager, stream._inbound_window_manager
+    if size > whole.current_window_size or size > own.current_window_size:
+        return False
+    whole.current_window_size -= size
+    own.current_window_size -= size
     return True
 
 

@@ -101,8 +101,7 @@ class _GrpcPeerStream:
 
     def send_nowait(self, messages: Sequence[PeerMessage]) -> bool:
         """See `PeerStream.send_nowait`."""
-        batch = encode_peer_batch(messages)
-        if not self._call.send_nowait(delimited(PEER_BATCH, batch)):
+        if not self._call.send_nowait(PEER_BATCH, batch := encode_peer_batch(messages)):
             return False
         self._count(batch)
         return True

@@ -89,6 +89,8 @@ def only_value[Data: (bytes, memoryview)](field: int, data: Data) -> Data | None
         return None
     if 2 <= len(data) < 0x82 and data[1] == len(data) - 2:
         return data[2:]
+    if len(data) > 0x82 and data[2] < 0x80 <= data[1]:
+        return data[3:] if data[1] - 0x80 + (data[2] << 7) == len(data) - 3 else None
     length = shift = 0
     for start, byte in enumerate(data[1 : 1 + _LONGEST_LENGTH], 2):
         length |= (byte & 0x7F) << shift

@@ -16,10 +16,10 @@ from mynode.loop.dispatcher import Wait
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.rpc.batches import pack_batch, pack_batches
 from mynode.rpc.bridge import in_asyncio, in_trio
-from mynode.rpc.direct import buffer_of, send_long, send_nowait
+from mynode.rpc.direct import DirectSender, buffer_of, send_long
 from mynode.rpc.generated.mynode.v1 import SessionFrame
 from mynode.rpc.internals import stream_of
-from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, delimited, only_value
+from mynode.rpc.protobuf import SESSION_BATCH, MessageCodec, ProtoMessage, only_value
 from mynode.rpc.relay_codec import NodeCodec
 from mynode.session.api import KnownMembers
 
@@ -38,6 +38,8 @@ class RelayCall:
     Frames are read in asyncio's callback, and written in a turn. If the client does not read, the writer waits and
     takes no replies, so its sessions wait too.
     """
+
+    _sender: DirectSender
 
     def __init__(self, stream: Stream[SessionFrame, ProtoMessage], relay: Relay, *, is_for_proxy: bool) -> None:
         self._stream = stream
@@ -62,6 +64,7 @@ class RelayCall:
         except BaseException:  # The client has left during its login.
             self._relay.close()
             raise
+        self._sender = DirectSender(stream_of(self._stream), SESSION_BATCH)
         most_bytes = _BEFORE_LOGIN_BYTES if self._is_limited else MAX_MESSAGE_BYTES
         reader = buffer_of(stream_of(self._stream)).deliver(self._read, holds_back=False, most_bytes=most_bytes)
         writer, logins = in_trio(self._write), in_trio(self._relay.run)
@@ -86,20 +89,20 @@ class RelayCall:
 
     async def _write(self) -> None:
         with self._writing:
-            await self._relay.news.serve(self._write_waiting)
+            await self._relay.serve(self._write_waiting)
 
-    def _write_waiting(self, _: list[None]) -> Wait | None:
-        relay, stream = self._relay, stream_of(self._stream)
+    def _write_waiting(self) -> Wait | None:
+        relay = self._relay
         items = self._codec.encode(relay.take_replies())
         if relay.branches is not None:
             items += relay.branches.take()
         if self._is_limited and relay.has_admitted:
-            buffer_of(stream).allow(MAX_MESSAGE_BYTES)
+            buffer_of(stream_of(self._stream)).allow(MAX_MESSAGE_BYTES)
             self._is_limited = False
-        members, identity = relay.take_members(), relay.take_identity()
-        is_usual = members is None and identity is None and sum(map(len, items)) <= LONG_BYTES
-        if not is_usual or (items and not send_nowait(stream, delimited(SESSION_BATCH, pack_batch(items)))):
-            return partial(self._write_slowly, items, members, identity)
+        if relay.has_facts or sum(map(len, items)) > LONG_BYTES:
+            return partial(self._write_slowly, items, *relay.take_facts())
+        if items and not self._sender.send_nowait(pack_batch(items)):
+            return partial(self._write_slowly, items, None, None)
         if relay.is_closed:
             self._writing.cancel()
         return None
@@ -115,7 +118,7 @@ class RelayCall:
         while items and max(map(len, items)) > LONG_BYTES:
             await in_asyncio(send_long(stream, SESSION_BATCH, pack_batch((b"",)), items.pop(0)))
         for batch in pack_batches(items):
-            if not send_nowait(stream, delimited(SESSION_BATCH, batch)):
+            if not self._sender.send_nowait(batch):
                 await in_asyncio(self._stream.send_message(SessionFrame(batch=batch)))
         if members is not None:  # The first frame must have the `Pong`.
             await in_asyncio(self._stream.send_message(_members_frame(members)))

@@ -449,7 +449,7 @@ class NodeCodec:
                     sent.portal,
                     sent.parameter_types,
                     sent.runs_ahead,
-                    self._sent.get(known := sent.known_columns) or (_known(known) if known else ()),
+                    (self._sent.get(known) or _known(known)) if (known := sent.known_columns) else (),
                     False,
                     self._is_for_proxy,
                 )
@@ -473,19 +473,15 @@ class NodeCodec:
         return items
 
     def _reply(self, reply: StatementReply) -> _Reply:
-        records = _records(reply.rows) if len(reply.rows) >= _MANY_ROWS and self._is_for_proxy else None
-        rows = records or (self._packer.pack(list(map(list, reply.rows))) if reply.rows else b"")
-        if len(rows) > MIB:  # Its buffer never shrinks.
-            self._packer = self._new_packer()
         completion = reply.completion
-        if completion is not None and completion.notices and not self._is_for_proxy:
+        if not self._is_for_proxy and completion is not None and completion.notices:
             completion = replace(completion, notices=tuple(map(_without_hint, completion.notices)))
         return _Reply(
             reply.session_id,
             reply.sequence,
             reply.version,
             None if reply.columns is None else self._columns.packed(reply.columns),
-            rows,
+            self._rows(reply.rows) if reply.rows else b"",
             completion,
             reply.error,
             reply.transaction,
@@ -495,6 +491,14 @@ class NodeCodec:
             reply.is_of_write,
             reply.trail,
         )
+
+    def _rows(self, rows: Sequence[Row]) -> bytes | list[bytes]:
+        if len(rows) >= _MANY_ROWS and self._is_for_proxy and (records := _records(rows)):
+            return records
+        packed: bytes = self._packer.pack(list(map(list, rows)))
+        if len(packed) > MIB:  # Its buffer never shrinks.
+            self._packer = self._new_packer()
+        return packed
 
 
 def _records(rows: Sequence[Row]) -> list[bytes] | None:

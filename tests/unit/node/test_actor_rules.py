@@ -10,9 +10,10 @@ import trio
 from mynode import actors
 from mynode.actors import protocol
 from mynode.actors.plumbing.lock_service import LockService
-from mynode.actors.plumbing.mailbox import Inbox, _Owner
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.rpc_front import RpcFrontActor
 from mynode.actors.shared.alarms import Alarms
+from mynode.loop.turns import Turns
 from mynode.node import Node
 from mynode.node.workers.link import Link
 from mynode.verification.simulation.in_process import InProcessCluster, MemoryNetwork, SqlClient
@@ -21,7 +22,7 @@ from mynode.verification.simulation.workers import WorkerTask
 SOURCE = Path(actors.__file__).parent
 TABLE = [line.split("|")[1:-1] for line in protocol.__doc__.splitlines() if re.match(r"\| \w.*`", line)][1:]
 MAY_WAIT_FOR = {cells[0].split()[0]: set(re.findall(r"\w+", cells[-1])) for cells in TABLE}
-OPAQUE = (type, ModuleType, MemoryNetwork, WorkerTask, Link, Alarms, _Owner, trio.lowlevel.Task, trio.CancelScope)
+OPAQUE = (type, ModuleType, MemoryNetwork, WorkerTask, Link, Alarms, Turns, trio.lowlevel.Task, trio.CancelScope)
 
 
 def is_actor(value):

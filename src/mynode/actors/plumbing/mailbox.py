@@ -6,7 +6,6 @@ An actor that need not wait handles its messages in turns; see `mynode.loop.disp
 from __future__ import annotations
 
 from collections.abc import Callable
-from contextvars import copy_context
 from copy import copy
 from typing import Any
 
@@ -14,70 +13,8 @@ import trio
 
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import invariant, unreachable
-from mynode.loop.dispatcher import Dispatcher, Wait, after_next_poll
-
-
-class _Owner[T]:
-    """The actor that serves an inbox. Nothing else refers to its turn, so nobody can call the actor.
-
-    Invariant: it is idle only if its inbox is empty and no turn is due, running, or waiting for its `Wait`.
-    """
-
-    __slots__ = ("_context", "_failure", "_inbox", "_task", "_turn", "_wait", "is_idle")
-
-    def __init__(self, inbox: Inbox[T], turn: Callable[[list[T]], Wait | None]) -> None:
-        self._inbox = inbox
-        self._turn = turn
-        self._context = copy_context()
-        self._task = trio.lowlevel.ParkingLot()
-        self._wait: Wait | None = None
-        self._failure: BaseException | None = None
-        self.is_idle = False
-
-    async def run(self) -> None:
-        dispatcher = self._inbox.dispatcher
-        try:
-            while self._failure is None:
-                with dispatcher:
-                    dispatcher.due.append(self)
-                if self._wait is None:
-                    await self._task.park()
-                if self._wait is not None:
-                    await self._wait()
-                    self._wait = None
-        finally:
-            self.is_idle = False
-            if dispatcher.next_poll and self in dispatcher.next_poll:
-                dispatcher.next_poll.remove(self)
-            if self._failure is not None:
-                raise self._failure
-
-    def wake(self) -> None:
-        self.is_idle = False
-        if (dispatcher := self._inbox.dispatcher).depth:
-            dispatcher.due.append(self)
-        else:
-            self._task.unpark()
-
-    def take_turn(self) -> None:
-        inbox = self._inbox
-        try:
-            wait = self._context.run(self._turn, inbox.clear())
-        except BaseException as error:  # It must end the actor, not the task that happens to run the turn.
-            self._failure, wait = error, trio.lowlevel.checkpoint
-        if wait is None:
-            if inbox.waiting:
-                inbox.dispatcher.due.append(self)
-            else:
-                self.is_idle = True
-        elif wait is after_next_poll and inbox.dispatcher.next_poll is not None:
-            inbox.dispatcher.next_poll.append(self)
-        else:
-            self.hand_over(wait)
-
-    def hand_over(self, wait: Wait) -> None:
-        self._wait = wait
-        self._task.unpark()
+from mynode.loop.dispatcher import Dispatcher, Wait
+from mynode.loop.turns import Turns
 
 
 class Inbox[T]:
@@ -98,11 +35,11 @@ class Inbox[T]:
 
     def __init__(self, limit: int, reserve: int = 0, dispatcher: Dispatcher | None = None) -> None:
         self.dispatcher = dispatcher or Dispatcher()
-        self._owner: _Owner[T] | None = None
+        self._turns = Turns(self.dispatcher)
         self._limit = limit
         self._capacity = limit + reserve
         self._sender, self._receiver = trio.open_memory_channel[T](self._capacity)
-        self.waiting = 0
+        self.waiting = self._senders = 0
 
     def __len__(self) -> int:
         return self.waiting
@@ -125,8 +62,7 @@ class Inbox[T]:
         except trio.WouldBlock:
             unreachable(f"the reserve of an inbox has room for every {type(message).__name__}")
         self.waiting += 1
-        if (owner := self._owner) is not None and owner.is_idle:
-            owner.wake()
+        self._turns.wake()
         return True
 
     async def send(self, message: T) -> None:
@@ -140,24 +76,29 @@ class Inbox[T]:
         if self.waiting < self._capacity and self.post(message):
             return
         self.waiting += 1
+        self._senders += 1
         try:
             await self._sender.send(message)
         except BaseException:
             self.waiting -= 1
             raise
+        finally:
+            self._senders -= 1
 
     async def serve(self, turn: Callable[[list[T]], Wait | None]) -> None:
         """Have `turn` called with all waiting messages, at once and whenever more arrive, until this is cancelled.
 
-        A turn may run in any task, but has its own context variables. If it must wait, or has computed for long
-        enough, it returns a `Wait`. This task awaits that, and only then does the next turn begin, even if no message
-        waits. An exception of a turn is raised here.
+        See `Turns`. Nothing else refers to the turn, so nobody can call the actor.
         """
-        self._owner = _Owner(self, turn)
-        try:
-            await self._owner.run()
-        finally:
-            self._owner = None
+        receive = self._receiver.receive_nowait
+
+        def take_turn() -> Wait | None:
+            if self.waiting != 1 or self._senders:
+                return turn(self.clear())
+            self.waiting = 0
+            return turn([receive()])
+
+        await self._turns.serve(take_turn)
 
     async def drain(self) -> list[T]:
         """Wait for a message, then take all waiting messages, in order.
@@ -259,13 +200,14 @@ class Forwarded[T](Reply[T]):
     __slots__ = ("_post", "subject")
 
     def __init__(self, post: Callable[[Forwarded[Any]], object], subject: object) -> None:
-        super().__init__()
-        self._post = post
-        self.subject = subject
+        self._answer = self._waiter = None
+        self._post, self.subject, self.abandoned = post, subject, False
 
     def answer(self, value: T | MyNodeError) -> None:
-        """See `Reply.answer`."""
-        super().answer(value)
+        """See `Reply.answer`. No task waits for it."""
+        if self._answer is not None:
+            unreachable("a request is answered only once")
+        self._answer = value
         self._post(self)
 
     def outcome(self) -> T | MyNodeError:

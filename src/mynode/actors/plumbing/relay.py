@@ -20,7 +20,6 @@ import trio
 
 from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.logins import Caller, Login, Logins
-from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.workers import (
     Branches,
 )
@@ -34,7 +33,8 @@ from mynode.base.limits import (
     MAX_SESSIONS,
     MAX_UNREAD_NOTIFICATION_BYTES,
 )
-from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.dispatcher import Dispatcher, Wait
+from mynode.loop.turns import Turns
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.relation.roles import Roles, id_of
 from mynode.session.api import (
@@ -102,8 +102,8 @@ class Lobby(Protocol):
     def check_open(self) -> None:
         """Raises the errors of `SessionPort.connect`."""
 
-    def offer(self, statements: Sequence[tuple[Connection, StatementRequest]]) -> bool:
-        """Hand statements to rpc_front, unless too many wait."""
+    def offer(self, statements: list[tuple[Connection, StatementRequest]]) -> bool:
+        """Hand the list over to rpc_front, unless too many wait."""
 
     def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         """See `Router`."""
@@ -211,7 +211,7 @@ class Guest:
 
 
 class Relay:
-    """One stream. One task calls `run`. Another one calls `replies`, or serves `news` and calls `take_replies`.
+    """One stream. One task calls `run`. Another one calls `replies`, or `serve` with a turn that takes them.
 
     Args:
         user: who has opened it; None for a proxy.
@@ -220,7 +220,8 @@ class Relay:
     Attributes:
         branches: its sessions in workers. The stream's side routes each batch through them, and takes their replies.
         has_admitted: whether anybody has logged in. Until then the client is not told the members.
-        news: gets a message when there is something to take, or the relay has been closed.
+        tell_news: call it when there is something to take, or the relay has been closed.
+        has_facts: whether `take_facts` has any.
         overflow: not empty while the client reads too slowly; see `Connection.overflow`.
     """
 
@@ -237,18 +238,19 @@ class Relay:
         self._members: KnownMembers | None = None
         self._identity: ClusterIdentity | None = None
         self._has_told_identity = False
-        self.news: Inbox[None] = Inbox(1, dispatcher=lobby.dispatcher)
+        self._reader = trio.lowlevel.ParkingLot()
+        self.tell_news: Callable[[], object] = self._reader.unpark
         self._writers = trio.lowlevel.ParkingLot()
         self._new_logins, self._logins_to_run = trio.open_memory_channel[LogIn](MAX_SESSIONS)
         self._steps: dict[SessionId, trio.MemorySendChannel[str]] = {}
         self._places = frozenset[NodeId]()
-        self.is_closed = self._follows_members = self._has_heard = False
+        self.is_closed = self.has_facts = self._follows_members = self._has_heard = self._is_introduced = False
 
     # --- the stream's side --------------------------------------------------------------------------------------------
 
     def submit(self, requests: Sequence[RelayRequest]) -> None:
         """Take a frame. Never waits."""
-        statements: list[tuple[Guest, StatementRequest]] = []
+        statements: list[tuple[Connection, StatementRequest]] = []
         self._has_heard = True
         for request in () if self.is_closed else requests:
             if type(request) is StatementRequest:
@@ -264,42 +266,50 @@ class Relay:
             self._offer(statements)
 
     async def replies(self) -> list[RelayReply]:
-        """Wait for messages, and take all. Empty if the relay is closed, or `take_members` or `branches` has news."""
+        """Wait for messages, and take all. Empty if the relay is closed, or `take_facts` or `branches` has news."""
         while not (
             (taken := self.take_replies())
             or self._members
             or self.is_closed
             or (self.branches and self.branches.has_replies)
         ):
-            await self.news.drain()
+            await self._reader.park()
         return taken
+
+    async def serve(self, turn: Callable[[], Wait | None]) -> None:
+        """Have the turn called whenever there is news, until this is cancelled; see `Turns`."""
+        turns = Turns(self.lobby.dispatcher)
+        self.tell_news = turns.wake
+        await turns.serve(turn)
 
     def take_replies(self) -> list[RelayReply]:
         """Take all waiting messages, which may be none."""
-        if self.has_admitted and not (self._follows_members or self.is_closed):
-            self._follows_members = True
-            self.lobby.follow_members(self._tell, follows=True)
         taken, self._outbox, self.signal_bytes = self._outbox, [], 0
         if self.overflow:
             self.overflow.clear()
             self._writers.unpark_all()
-        if self._has_told_identity or not (taken or (self.branches and self.branches.has_replies)):
-            return taken
-        if (identity := self.lobby.identity()) is not None:
-            if not (taken and isinstance(pong := taken[0], Pong)):
-                taken.insert(0, pong := self.lobby.pong())
-            self._identity, self._has_told_identity = identity, pong.is_ready
+        if not self._is_introduced:
+            self._introduce(taken)
         return taken
 
-    def take_identity(self) -> ClusterIdentity | None:
-        """If given, it must precede the last `replies`, which begin with a `Pong`. It recurs until that is ready."""
-        identity, self._identity = self._identity, None
-        return identity
+    def _introduce(self, taken: list[RelayReply]) -> None:
+        if self.has_admitted and not (self._follows_members or self.is_closed):
+            self._follows_members = True
+            self.lobby.follow_members(self._tell, follows=True)
+        has_replies = taken or (self.branches and self.branches.has_replies)
+        if has_replies and not self._has_told_identity and (identity := self.lobby.identity()) is not None:
+            if not (taken and isinstance(pong := taken[0], Pong)):
+                taken.insert(0, pong := self.lobby.pong())
+            self._identity, self._has_told_identity, self.has_facts = identity, pong.is_ready, True
+        self._is_introduced = self._follows_members and self._has_told_identity
 
-    def take_members(self) -> KnownMembers | None:
-        """The cluster's members, if they have changed since the last call; otherwise None."""
-        members, self._members = self._members, None
-        return members
+    def take_facts(self) -> tuple[KnownMembers | None, ClusterIdentity | None]:
+        """The cluster's members, if they have changed since the last call, and its identity, if that is due.
+
+        The identity must precede the last `replies`, which begin with a `Pong`. It recurs until that is ready.
+        """
+        facts, self._members, self._identity, self.has_facts = (self._members, self._identity), None, None, False
+        return facts
 
     async def run(self) -> None:
         """Carry out the logins of a proxy, and close if it falls silent. Returns once the relay is closed."""
@@ -321,7 +331,7 @@ class Relay:
         self.lobby.follow_members(self._tell, follows=False)
         self._expect(frozenset())
         self._new_logins.close()
-        self.news.offer(None)
+        self.tell_news()
         self._writers.unpark_all()
 
     # --- the sessions' side -------------------------------------------------------------------------------------------
@@ -329,7 +339,7 @@ class Relay:
     def send(self, messages: Sequence[RelayReply]) -> None:
         """Queue messages without waiting."""
         if not self._outbox:
-            self.news.offer(None)
+            self.tell_news()
         self._outbox += messages
         if len(self._outbox) > _OUTBOX:
             self.overflow[:] = (_FULL,)
@@ -344,12 +354,12 @@ class Relay:
         self.send((StatementReply(request.session_id, request.sequence, 0, error=ErrorInfo.of(error)),))
 
     def _tell(self, members: KnownMembers) -> None:
-        self._members = members
-        self.news.offer(None)
+        self._members, self.has_facts = members, True
+        self.tell_news()
 
     # --- requests -----------------------------------------------------------------------------------------------------
 
-    def _offer(self, statements: list[tuple[Guest, StatementRequest]]) -> None:
+    def _offer(self, statements: list[tuple[Connection, StatementRequest]]) -> None:
         if not self.lobby.offer(statements):
             for _, request in statements:
                 self.refuse(request, _busy("the node has too many requests waiting"))

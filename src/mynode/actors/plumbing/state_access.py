@@ -90,7 +90,9 @@ class StateAccess:
         alarms: Alarms,
         space: Reserve,
         workers: Workers,
+        ask_witnesses: Callable[[Reply[ReadView]], bool],
     ) -> None:
+        self._ask_witnesses = ask_witnesses
         self._workers = workers
         self._raft = raft
         self._locks = locks
@@ -120,7 +122,7 @@ class StateAccess:
         A leader knows that if it is the only voter, or has a lease.
         """
         standing = self._published.standing
-        if (until_ms := standing.fresh_until_ms) == -inf or self.newest.value.version < standing.commit:
+        if (until_ms := standing.fresh_until_ms) < 0 or self.newest.value.version < standing.commit:
             return False
         return 1_000 * self._clock() < until_ms
 
@@ -171,7 +173,7 @@ class StateAccess:
         """Like `open_fresh_view`, but the caller waits for the reply."""
         if self.is_newest_fresh():
             reply.answer(self.newest.value)
-        else:
+        elif not self._ask_witnesses(reply):
             self._ask_raft(ReadAsk(reply))
 
     def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:

@@ -164,9 +164,9 @@ class Entrance:
         if not self._raft.standing.last_index and (refusal := self._refusal()) is not None:
             raise refusal
 
-    def offer(self, statements: Sequence[tuple[Connection, StatementRequest]]) -> bool:
+    def offer(self, statements: list[tuple[Connection, StatementRequest]]) -> bool:
         """See `Lobby`."""
-        return self._front.offer(SubmitEach(list(statements)))
+        return self._front.offer(SubmitEach(statements))
 
     def submit(self, connection: Connection, requests: Sequence[SessionRequest]) -> Sequence[SessionRequest]:
         """Returns the requests if the inbox is full. Those to cancel or close still arrive; no client repeats them."""

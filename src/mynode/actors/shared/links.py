@@ -151,7 +151,7 @@ class PeerLinks:
         link = self._links.get(peer)
         if link is None:
             return False
-        if link.scope.deadline < inf:
+        if peer not in self._membership.members and link.scope.deadline < inf:
             link.scope.deadline = trio.current_time() + LINGER_S
         for sent in self.counts:
             sent.update([(peer, type(message).__name__) for message in batch])

@@ -70,7 +70,9 @@ class PeerLink:
         Always waking `run` would add a quarter to the processor time of `select-only:1` (benches/postgres.py).
         """
         stream = self._idle_stream
-        return (stream is not None and not self._inbox and stream.send_nowait(batch)) or self._inbox.offer(batch)
+        return (stream is not None and not self._inbox.waiting and stream.send_nowait(batch)) or self._inbox.offer(
+            batch
+        )
 
     async def _next_messages(self, stream: PeerStream) -> list[PeerMessage]:
         self._idle_stream = stream

@@ -157,7 +157,7 @@ class Fork:
         if not self._relay.is_closed:
             self._items += items
             self._untaken_bytes += sum(map(len, items))
-            self._relay.news.offer(None)
+            self._relay.tell_news()
 
     def take(self) -> list[bytes]:
         """See `Branches`."""
@@ -199,14 +199,14 @@ class Branch:
     def hold(self, *, is_held: bool) -> None:
         """While it is held, its sessions wait as they do for any client that does not read."""
         self._is_held = is_held
-        self.relay.news.offer(None)
+        self.relay.tell_news()
 
     async def run(self) -> None:
         """Send replies until the relay is closed."""
         with self._writing:
-            await self.relay.news.serve(self.write)
+            await self.relay.serve(self.write)
 
-    def write(self, _: object = None) -> None:
+    def write(self) -> None:
         """Send the waiting replies."""
         relay = self.relay
         if relay.is_closed or not self._is_held:

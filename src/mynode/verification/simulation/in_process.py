@@ -288,9 +288,9 @@ class _RelayStream:
             cluster.hang_up_by_chance(node_id)
 
     async def receive(self) -> Sequence[Received]:
-        replies, members = await self._relay.replies(), self._relay.take_members()
+        replies, (members, identity) = await self._relay.replies(), self._relay.take_facts()
         items = self._there.encode(replies) + ([] if self._relay.branches is None else self._relay.branches.take())
-        batch, identity = pack_batch(items), self._relay.take_identity()
+        batch = pack_batch(items)
         await self._transport.wait_for_delivery()
         if self._lost.is_set() or not (items or members):
             raise ConnectionFailedError("the connection is lost")
