@@ -80,11 +80,11 @@ async def test_refused_implicit_commit_ends_the_connection(nursery, autojump_clo
         front = cluster.nodes[user.node]._front
         client, queue = await connect(server_on(cluster, user.node)), front._queue
 
-        def refuse_commit(connection, request):
-            if request.sql == "COMMIT":
-                front._refuse(connection, request, NodeBusyError("the node is busy"))
-            else:
-                queue(connection, request)
+        def refuse_commit(statements):
+            for connection, request in [each for each in statements if each[1].sql == "COMMIT"]:
+                statements.remove((connection, request))
+                connection.refuse(request, NodeBusyError("the node is busy"))
+            queue(statements)
 
         front._queue = refuse_commit
         assert (await client.ask(sent))[-2:] == ["57P01", "closed"]

@@ -276,15 +276,15 @@ async def test_a_cancel_ends_the_statement_that_runs_and_those_behind(client: Cl
 
 
 def cancel_after_late(client, monkeypatch):
-    receive = client.session.next_reply
+    receive = client.session.take_reply
 
-    async def cancel_too_late():
-        reply = await receive()
-        if ("late",) in reply.rows:
+    def cancel_too_late():
+        reply = receive()
+        if reply and ("late",) in reply.rows:
             client.session.cancel()
         return reply
 
-    monkeypatch.setattr(client.session, "next_reply", cancel_too_late)
+    monkeypatch.setattr(client.session, "take_reply", cancel_too_late)
 
 
 async def test_a_cancel_between_two_statements_ends_their_query(client: Client, monkeypatch) -> None:

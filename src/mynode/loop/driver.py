@@ -1,13 +1,14 @@
 """Runs a coroutine that does no I/O, such as a connection's protocol, in the turns of a dispatcher.
 
-The coroutine is a state machine in the form of straight code. It awaits only two things:
+The coroutine is a state machine in the form of straight code. It awaits only these:
 
-| it awaits      | and goes on                                                                    |
-|----------------|--------------------------------------------------------------------------------|
-| `Driver.wait`  | after the next `wake`, in the task that has called that                        |
-| `in_task(job)` | when the driver's own task has awaited the job, which can use anything of Trio |
+| it awaits            | and goes on                                                                    |
+|----------------------|--------------------------------------------------------------------------------|
+| `Driver.wait`        | after the next `wake`, in the task that has called that                        |
+| `Driver.until(step)` | when `step`, which is called after each `wake`, has a result                   |
+| `in_task(job)`       | when the driver's own task has awaited the job, which can use anything of Trio |
 
-Outside such a coroutine, and inside a job, both work as in any task. So the same code serves both.
+Outside such a coroutine, and inside a job, all work as in any task. So the same code serves both.
 """
 
 from __future__ import annotations
@@ -16,7 +17,7 @@ import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextvars import Context, ContextVar
 from operator import call
-from typing import Any, Final
+from typing import Any, Final, cast
 
 import outcome
 import trio
@@ -35,7 +36,7 @@ class Driver:
     """
 
     __slots__ = (
-        "_context", "_dispatcher", "_end", "_enter", "_is_idle", "_is_stepping", "_job", "_send", "_task",
+        "_context", "_dispatcher", "_end", "_enter", "_is_idle", "_is_stepping", "_job", "_send", "_step", "_task",
         "_waiting_tasks",
     )  # fmt: skip
 
@@ -45,6 +46,7 @@ class Driver:
         self._context = Context()
         self._enter: Callable[..., Any] = call
         self._send: Callable[[Any], Any] = _has_ended
+        self._step: Callable[[], object] | None = None
         self._job: Wait | None = None
         self._end: BaseException | None = None
         self._is_idle = self._is_stepping = False
@@ -59,6 +61,14 @@ class Driver:
         elif self._waiting_tasks:
             self._waiting_tasks.unpark_all()
 
+    def go_on(self) -> None:
+        """Like `wake`, in a block of the dispatcher and outside any turn. The turn is taken at once."""
+        if self._is_idle:
+            self._is_idle = False
+            self.take_turn()
+        elif self._waiting_tasks:
+            self._waiting_tasks.unpark_all()
+
     @types.coroutine
     def wait(self) -> Generator[Any, Any]:
         """Return after the next `wake`."""
@@ -66,6 +76,16 @@ class Driver:
             yield _NEWS
         else:
             yield from self._waiting_tasks.park().__await__()
+
+    @types.coroutine
+    def until[T](self, step: Callable[[], T | None]) -> Generator[Any, Any, T]:
+        """The first result of `step` that is not None. That saves resuming the coroutine until then."""
+        while (result := step()) is None:
+            if self._is_stepping:
+                self._step = step
+                return cast("T", (yield _NEWS).unwrap())
+            yield from self.wait()
+        return result
 
     async def run(self, coroutine: Coroutine[Any, Any, None]) -> None:
         """Run it to its end, and raise what it raises. If this is cancelled, it is closed where it waits."""
@@ -82,18 +102,28 @@ class Driver:
             if not isinstance(self._end, StopIteration):
                 raise self._end
         finally:
-            self._is_idle, self._send, self._job, self._end = False, _has_ended, None, None
+            self._is_idle, self._send = False, _has_ended
+            self._step = self._job = self._end = None
             _DRIVER.reset(token)
             coroutine.close()
 
     def take_turn(self, answer: object = None) -> None:
         """See `Actor`."""
+        if self._step is not None:
+            try:
+                if (result := self._enter(self._step)) is None:
+                    self._is_idle = True
+                    return
+                answer = outcome.Value(result)
+            except BaseException as error:
+                answer = outcome.Error(error)
+            self._step = result = None
         self._is_stepping = True
         try:
             request = self._enter(self._send, answer)
         except BaseException as end:  # It belongs to the driver's task, not to the one that happens to run the turn.
             self._end, request = end, _nothing
-        self._is_stepping = False
+        self._is_stepping, answer = False, None
         if request is _NEWS:
             self._is_idle = True
         else:

@@ -4,7 +4,9 @@
       ▲                                                │
       └──────── replies, when no request is left ──────┘
 
-It is a coroutine, which goes on in the task that brings it bytes or a reply (`mynode.loop.driver`).
+`_go_on` is called whenever bytes or a reply have arrived, in the task that brings them. It calls one function for each
+request. A function that must wait for anything else returns a coroutine with the rest of its work, and `serve` awaits
+that (`mynode.loop.driver`).
 
 After an error in the extended protocol, all requests up to the client's next `Sync` are ignored, as in PostgreSQL.
 """
@@ -76,10 +78,15 @@ _OF_UNNAMED_PORTAL: Final = (
     *[Execute("", rows, describes) for describes in (True, False) for rows in (0, 1)],
     Describe(True, ""),
 )
+_SYNC: Final = Sync()
 _WITHOUT_RESULT: Final = Kind.EMPTY, Kind.COPY
 _IDLE: Final = TransactionStatus.IDLE
 _Rest: TypeAlias = Awaitable[None] | None
 """What is left to do for a request, if it must wait."""
+
+
+class _ClientLeft(Exception):
+    """No more requests will come."""
 
 
 class PostgresConnection:
@@ -89,6 +96,11 @@ class PostgresConnection:
     create or remove a named object. An error in an earlier statement would cancel them. The exception is a
     `Parse` in `_unconfirmed`, which such an error undoes.
     """
+
+    __slots__ = (
+        "_bound", "_exchange", "_is_simple", "_names", "_portals", "_replication", "_requests", "_runner", "_scripts",
+        "_session", "_skips", "_statements", "_unconfirmed",
+    )  # fmt: skip
 
     def __init__(
         self, exchange: Exchange, session: PostgresSession, scripts: Scripts, replication: Replication | None = None
@@ -102,7 +114,8 @@ class PostgresConnection:
         self._bound: Portal | None = None
         """The portal of the last `Bind`, until it is executed or has its snapshot."""
         self._runner = Portals(exchange, session)
-        self._skips = False
+        self._skips = self._is_simple = False
+        """Whether requests are ignored up to the next `Sync`, and whether none follows the current one."""
         self._unconfirmed: deque[tuple[Portal, str, Statement | None]] = deque(maxlen=AHEAD_AT_MOST)
         """For each `Parse` that counts only if the portal before it completes: its name, and what that meant before."""
         exchange.share.named = self._statements, self._portals
@@ -115,38 +128,84 @@ class PostgresConnection:
             SynchronizationLostError: the client sent something that cannot be understood.
             ShuttingDownError: the node is stopping.
         """
-        exchange, requests, runner, client = self._exchange, self._requests, self._runner, self._session.client
         self._ready()
         while True:
-            if runner.ahead and not self._can_overtake(exchange.peek()):
-                await self._settle()
-            if not requests:
-                if exchange.share.named_bytes > LONG_BYTES:
-                    exchange.share.count()
-                is_new_work = exchange.is_between_requests
-                if not await exchange.receive():
-                    return None
-                if client.is_cancelled and is_new_work:  # As in PostgreSQL, a cancel does not wait for a request.
-                    client.is_cancelled = False
-            elif len(exchange.replies) > SEND_BYTES and not runner.ahead:
-                await exchange.flush()
-            if (kind := type(request := requests.popleft())) is Terminate:
-                return await exchange.flush()
             try:
-                if self._skips or self._bound is not None:
-                    if self._skips and kind is not Sync:
-                        continue
-                    if self._bound is not None and kind is not Execute and kind is not Describe:
-                        await self._take_snapshot(self._bound, request)
-                if (rest := _HANDLERS[kind](self, request)) is not None:
-                    await rest
+                await (await self._session.driver.until(self._go_on))
+            except _ClientLeft:
+                return
             except (MyNodeError, StatementFailed) as error:
                 if isinstance(error, _ENDS):
                     raise
-                await self._fail(error, is_simple=_is_simple(request))
-                if kind is Sync and (rest := self._sync(request)) is not None:
-                    await rest
-            del request  # It may be long, and so may the parameters that a portal has just let go of.
+                await self._fail(error)
+
+    def _go_on(self) -> _Rest:
+        """Do all that needs no wait. Returns None if only the client's bytes or a statement's reply are missing."""
+        exchange, requests, runner = self._exchange, self._requests, self._runner
+        while True:
+            while (portal := runner.running) is not None:
+                if not (self._session.replies or self._session.connection.is_closed):
+                    return None
+                if (rest := runner.take_reply(portal)) is not None:
+                    return rest
+            if not requests:
+                if runner.ahead or exchange.needs_care or exchange.share.named_bytes > LONG_BYTES:
+                    return self._receive()
+                if exchange.replies:
+                    data, exchange.replies = exchange.replies, bytearray()
+                    exchange.line.write(data)
+                    if exchange.line.unsent_bytes:
+                        return self._receive()
+                if not exchange.arrived:
+                    return None
+                self._session.client.is_cancelled = False  # As in PostgreSQL, a cancel does not wait for a request.
+                if not exchange.read():
+                    return self._receive()
+            elif runner.ahead or len(exchange.replies) > SEND_BYTES:
+                if not runner.ahead:
+                    return exchange.flush()
+                if not self._can_overtake(requests[0]):
+                    return runner.settle()
+            if self._skips or self._bound is not None:
+                rest = self._out_of_order(requests.popleft())
+            else:
+                rest = _HANDLERS[type(requests[0])](self, requests.popleft())
+            if rest is not None:
+                return rest
+
+    async def _receive(self) -> None:
+        """Wait for more requests, after the statements that run ahead."""
+        exchange, client = self._exchange, self._session.client
+        await self._runner.settle()
+        if exchange.share.named_bytes > LONG_BYTES:
+            exchange.share.count()
+        is_new_work = exchange.is_between_requests
+        if not await exchange.receive():
+            raise _ClientLeft
+        client.is_cancelled &= not is_new_work
+
+    def _out_of_order(self, request: Request) -> _Rest:
+        """The request follows an error, or a `Bind` whose portal has not been executed."""
+        kind = type(request)
+        if self._skips and kind not in (Sync, Terminate):
+            return None
+        if self._bound is not None and kind not in (Execute, Describe, Terminate):
+            return self._after_snapshot(self._bound, request)
+        return _HANDLERS[kind](self, request)
+
+    async def _after_snapshot(self, portal: Portal, request: Request) -> None:
+        self._is_simple = _is_simple(request)
+        try:
+            await self._take_snapshot(portal, request)
+        except MyNodeError, StatementFailed:
+            self._requests.extendleft([request] * (type(request) is Sync))
+            raise
+        if (rest := _HANDLERS[type(request)](self, request)) is not None:
+            await rest
+
+    async def _terminate(self, _: Terminate) -> None:
+        await self._exchange.flush()
+        raise _ClientLeft
 
     async def _take_snapshot(self, portal: Portal, request: Request) -> None:
         """Do for the portal what its `Execute` would, since another request comes first.
@@ -180,16 +239,8 @@ class PostgresConnection:
             return False
         return self._session.status is not TransactionStatus.FAILED and self._runner.is_executed(last)
 
-    async def _settle(self) -> None:
-        """Wait for the results of statements that run ahead."""
-        try:
-            await self._runner.settle()
-        except (MyNodeError, StatementFailed) as error:
-            if isinstance(error, _ENDS):
-                raise
-            await self._fail(error, is_simple=False)
-
-    async def _fail(self, error: MyNodeError | StatementFailed, *, is_simple: bool) -> None:
+    async def _fail(self, error: MyNodeError | StatementFailed) -> None:
+        self._runner.running = None
         try:
             await self._runner.settle()
         except ShuttingDownError:
@@ -210,22 +261,21 @@ class PostgresConnection:
             await self._session.end_implicit(commits=False)
         except StatementFailed as also:
             log.info("rollback failed", reason=also.error.message)
-        if is_simple:
-            self._ready()
-        else:
-            self._skips = True
+        if self._is_simple:
+            self._requests.appendleft(_SYNC)
+        self._skips, self._is_simple = True, False
 
     def _ready(self) -> None:
-        """What follows is new work, which an earlier cancel does not hit."""
+        """What follows is new work, which an earlier cancel does not hit. No transaction is implicit."""
         session = self._session
         if self._unconfirmed:
             self._unconfirmed.clear()
-        if (status := session.status) is _IDLE:
+        if session.node_status is _IDLE:
             self._portals.clear()
         if session.has_news:
             self._tell_news()
-        self._exchange.replies += replies.READY[status]
-        session.client.is_cancelled = False
+        self._exchange.replies += replies.READY[session.node_status]
+        session.client.is_cancelled = self._skips = self._is_simple = False
 
     def _tell_news(self) -> None:
         session, exchange = self._session, self._exchange
@@ -240,10 +290,21 @@ class PostgresConnection:
 
     # --- the simple protocol -----------------------------------------------------------------------------------------
 
-    async def _query(self, request: Query) -> None:
-        sql, session = request.sql, self._session
+    def _query(self, request: Query) -> _Rest:
+        """A single statement is like one of the extended protocol, with its `Sync`."""
+        sql = request.sql
         self._portals.pop("", None)
         self._statements.pop("", None)
+        if self._replication is None and len(sql) <= PORTION and not self._session.is_implicit:
+            statements = statements_of(sql)
+            if len(statements) == 1 and not statements[0][0] and (kind := kind_of(sql)) is not Kind.COPY:
+                self._requests.appendleft(_SYNC)
+                return self._runner.begin(Portal("", Statement(statements[0][1], kind), (), (), True, -1, True))
+        self._is_simple = True
+        return self._run_script(sql)
+
+    async def _run_script(self, sql: str) -> None:
+        session = self._session
         if self._replication is not None and await self._replication.run(sql):
             return self._ready()
         if len(sql) <= PORTION:
@@ -259,7 +320,9 @@ class PostgresConnection:
                     session.check_cancelled()
                     await copying.Copying(self._exchange, session).run(text, is_last=is_last)
                 else:
-                    await self._runner.run(Portal("", statement, (), (), True), 0, is_last, is_simple=True)
+                    await self._runner.run(
+                        Portal("", statement, tells_columns=True, is_simple=True), 0, is_last=is_last
+                    )
             except StatementFailed as failed:
                 raise failed.moved(offset) from None
             if not is_last:
@@ -269,6 +332,7 @@ class PostgresConnection:
         self._ready()
 
     async def _call(self, request: FunctionCall) -> None:
+        self._is_simple = True
         self._exchange.replies += await function_calls.call(request, self._session)
         self._exchange.tell(await self._session.end_implicit(commits=True))
         self._ready()
@@ -319,16 +383,19 @@ class PostgresConnection:
 
     def _bind(self, request: Bind) -> _Rest:
         """Most are for the unnamed portal, and like the statement's last one. So there is nothing to check."""
-        statement, given = self._statements.get(request.statement), request.values
-        layout = request.formats, len(given), request.result_formats, len(self._runner.ahead) > 0
-        if request.portal or statement is None or statement.layout != layout:
+        statement, given, formats = self._statements.get(request.statement), request.values, request.result_formats
+        if (
+            request.portal
+            or statement is None
+            or statement.layout != (request.formats, len(given), formats, len(self._runner.ahead) > 0)
+        ):
             return self._bind_with_checks(request)
         try:
-            values = tuple(map(_decoded if None in given else _call, statement.decoders, given))
+            values = tuple(map(_decoded if None in given else _call, statement.decoders, given)) if given else ()
         except MyNodeError:
             self._portals.pop("", None)
             raise
-        return self._add_portal(Portal("", statement, values[: statement.used], request.result_formats))
+        return self._add_portal(Portal("", statement, values[: statement.used], formats, False, self._names.binds))
 
     async def _bind_with_checks(self, request: Bind) -> None:
         statement, name, given = self._names.statement(request.statement), request.portal, request.values
@@ -341,23 +408,40 @@ class PostgresConnection:
         length = sum(map(len, filter(None, given))) + 8 * len(given)
         values = await in_turns(length, partial(tuple, map(_decoded, decoders, with_pauses(given))))
         portal = Portal(
-            name, statement, values[: statement.used], request.result_formats, kept_bytes=ENTRY_BYTES + length
+            name,
+            statement,
+            values[: statement.used],
+            request.result_formats,
+            number=self._names.binds,
+            kept_bytes=ENTRY_BYTES + length,
         )
         del values
-        if (rest := self._add_portal(portal)) is not None:
-            await rest
+        self._portals[name] = portal
+        if name or length > PORTION:
+            self._exchange.share.add(portal)
+        self._add_portal(portal)
 
-    def _add_portal(self, portal: Portal) -> _Rest:
-        """If its `Execute` has arrived too, that is next."""
-        self._names.bind(portal)
-        self._exchange.replies += replies.BOUND
-        self._bound, requests = portal, self._requests
-        if not (requests and type(then := requests[0]) is Execute and then.portal == portal.name):
-            return None
-        if self._runner.ahead and not self._can_overtake(then):
-            return None
-        del requests[0]
-        return self._execute(then)
+    def _add_portal(self, portal: Portal) -> None:
+        """Most portals are executed at once, and are the last thing that the client sends before it waits."""
+        self._portals[portal.name], exchange, requests = portal, self._exchange, self._requests
+        self._names.binds += 1
+        exchange.replies += replies.BOUND
+        if (
+            len(requests) < 2
+            or type(requests[1]) is not Sync
+            or type(then := requests[0]) is not Execute
+            or then.portal != portal.name
+            or then.max_rows
+            or self._runner.ahead
+            or self._session.is_implicit
+            or exchange.share.is_too_large
+            or portal.statement.kind in _WITHOUT_RESULT
+        ):
+            self._bound = portal
+        else:
+            del requests[0]
+            portal.tells_columns = then.describes
+            self._runner.begin(portal)
 
     async def _describe(self, request: Describe) -> None:
         name = request.name
@@ -382,9 +466,12 @@ class PostgresConnection:
             request.max_rows and not portal.statement.is_only_write and request.max_rows
         )  # JDBC's batches ask for 1.
         is_last = self._exchange.sync_follows()
-        if runner.ahead or not is_last or portal.statement.kind in _WITHOUT_RESULT:
-            return self._execute_among_others(portal, max_rows, is_last)
-        return runner.run(portal, max_rows, True)
+        if runner.ahead or not is_last:
+            if not max_rows and runner.run_ahead(portal):
+                return None
+        elif not (self._session.is_implicit or portal.statement.kind in _WITHOUT_RESULT):
+            return runner.begin(portal, max_rows)
+        return self._run(portal, max_rows, is_last)
 
     async def _execute_earlier(self, request: Execute) -> None:
         """The portal may not be the one that was bound last, and may have run already."""
@@ -401,10 +488,11 @@ class PostgresConnection:
         if self._bound is not None and self._bound.name != request.portal:
             await self._take_snapshot(self._bound, request)
         self._bound, portal = None, self._portal(request.portal)
-        max_rows = 0 if portal.statement.is_only_write else request.max_rows
-        await self._execute_among_others(portal, max_rows, self._exchange.sync_follows())
+        await self._run(
+            portal, 0 if portal.statement.is_only_write else request.max_rows, self._exchange.sync_follows()
+        )
 
-    async def _execute_among_others(self, portal: Portal, max_rows: int, is_last: bool) -> None:
+    async def _run(self, portal: Portal, max_rows: int, is_last: bool) -> None:
         runner, statement = self._runner, portal.statement
         if runner.ahead or not is_last:
             if not max_rows and statement.can_run_ahead and not self._session.is_in_transaction:
@@ -419,7 +507,7 @@ class PostgresConnection:
             self._exchange.replies += replies.NO_ROWS * portal.tells_columns
             await copying.Copying(self._exchange, self._session).run(statement.sql, is_last=is_last)
         elif portal.completion is None:
-            await runner.run(portal, max_rows, is_last)
+            await runner.run(portal, max_rows, is_last=is_last)
         else:
             await runner.go_on(portal, max_rows)
 
@@ -431,14 +519,11 @@ class PostgresConnection:
             self._statements.pop(request.name, None)
         self._exchange.replies += replies.CLOSED
 
-    def _sync(self, _: Request) -> _Rest:
-        if self._session.is_implicit and not self._skips:
-            return self._commit_implicit()
-        self._skips = False
-        self._ready()
-        return None
+    def _sync(self, _: Sync) -> _Rest:
+        return self._commit_implicit() if self._session.is_implicit else self._ready()
 
     async def _commit_implicit(self) -> None:
+        self._is_simple = True
         self._session.check_cancelled()
         try:
             self._exchange.tell(await self._session.end_implicit(commits=True))
@@ -450,6 +535,7 @@ class PostgresConnection:
         """After a failed COPY, its data still arrives. PostgreSQL ignores it, too."""
 
     def _refuse(self, request: Malformed | Password) -> None:
+        self._is_simple = _is_simple(request)
         raise (
             request.error if isinstance(request, Malformed) else SynchronizationLostError("unexpected password message")
         )
@@ -463,6 +549,7 @@ _HANDLERS: Final[Mapping[type, Callable[[PostgresConnection, Any], _Rest]]] = {
     Sync: PostgresConnection._sync,
     Query: PostgresConnection._query,
     Parse: PostgresConnection._parse,
+    Terminate: PostgresConnection._terminate,
     Close: PostgresConnection._close,
     FunctionCall: PostgresConnection._call,
     **dict.fromkeys((Flush, CopyData, CopyDone, CopyFail), PostgresConnection._ignore),

@@ -51,14 +51,27 @@ class Exchange:
         line: must be set before the first request is taken.
         requests: those that have been read, and not taken yet.
         replies: the bytes to send. Append replies here.
+        arrived: the bytes that have not been read yet.
+        needs_care: false if it is enough to write the `replies`, wait for bytes and `read` them. Otherwise, call
+            `receive`.
 
-    Invariants: the line is paused once more than `READ_BYTES` wait that nobody has asked for yet. `_is_special` holds
-    whenever there is more to do before a wait than to send the replies.
+    Invariant: the line is paused once more than `READ_BYTES` wait that nobody has asked for yet.
     """
 
     __slots__ = (
-        "_arrived", "_driver", "_has_left", "_is_broken", "_is_paused", "_is_special", "_is_stopping", "_reader",
-        "_unasked", "line", "replies", "requests", "share",
+        "_driver",
+        "_has_left",
+        "_is_broken",
+        "_is_paused",
+        "_is_stopping",
+        "_reader",
+        "_unasked",
+        "arrived",
+        "line",
+        "needs_care",
+        "replies",
+        "requests",
+        "share",
     )  # fmt: skip
 
     line: Line
@@ -68,19 +81,19 @@ class Exchange:
         self.requests: deque[Request] = deque()
         self.replies = bytearray()
         self._unasked: Callable[[], bytes] | None = None
-        self._arrived = b""
-        self._is_paused = self._is_special = True
+        self.arrived = b""
+        self._is_paused = self.needs_care = True
         self._has_left = self._is_broken = self._is_stopping = False
 
     # --- for the line and the server ----------------------------------------------------------------------------------
 
     def data_received(self, data: bytes) -> None:
         """See `Receiver`."""
-        self._arrived += data
-        if len(self._arrived) > READ_BYTES:
-            self._is_paused = self._is_special = True
+        self.arrived += data
+        if len(self.arrived) > READ_BYTES:
+            self._is_paused = self.needs_care = True
             self.line.pause_reading()
-        self._driver.wake()
+        self._driver.go_on()
 
     def drained(self) -> None:
         """See `Receiver`."""
@@ -88,13 +101,13 @@ class Exchange:
 
     def ended(self, error: OSError | None) -> None:
         """See `Receiver`. As in PostgreSQL, the requests that have arrived are carried out all the same."""
-        self._has_left = self._is_special = True
+        self._has_left = self.needs_care = True
         self._is_broken |= error is not None
         self._driver.wake()
 
     def stop(self) -> None:
         """Read no more from the client. Requests that have been read are still answered."""
-        self._is_stopping = self._is_special = True
+        self._is_stopping = self.needs_care = True
         self._driver.wake()
 
     def check_running(self) -> None:
@@ -109,55 +122,59 @@ class Exchange:
 
         Raises `SynchronizationLostError`, `ShuttingDownError`, and the error of `flush`.
         """
-        if self.replies:
-            data, self.replies = self.replies, bytearray()
-            self.line.write(data)
-            del data
-            if self.line.unsent_bytes or self._is_broken:
-                await self.flush()
-        if self._reader.buffer and self._read(False):
+        if self.replies or self.line.unsent_bytes:
+            await self.flush()
+        if self._reader.buffer and self._take(self._reader.requests(b"", READ_AT_ONCE)):
             await in_task(trio.lowlevel.checkpoint)
             return True
-        while True:
-            if self._is_special and not await self._prepare_to_wait():
-                return bool(self.requests)
-            if not self._arrived:
+        while await self._prepare_to_wait():
+            if not self.arrived:
                 await self._driver.wait()
-            if self._arrived and not self._is_stopping and self._read(True):
+            if self.arrived and not self._is_stopping and self.read():
                 return True
+        return bool(self.requests)
 
     async def _prepare_to_wait(self) -> bool:
         """Returns whether anything has arrived or can still arrive."""
         self.check_running()
-        while not self._arrived and self._unasked is not None and (data := self._unasked()):
+        while not self.arrived and self._unasked is not None and (data := self._unasked()):
             await self.send(data)
             self.check_running()
-        if self._is_paused and not (self._has_left or self._arrived):
+        if self._is_paused and not (self._has_left or self.arrived):
             self._is_paused = False
             self.line.resume_reading()
-        self._is_special = self._is_paused or self._has_left or self._is_stopping or self._unasked is not None
-        return not self._has_left or bool(self._arrived)
+        self._look()
+        return not self._has_left or bool(self.arrived)
 
     def tell_unasked(self, unasked: Callable[[], bytes] | None) -> None:
         """While the client listens, this function returns the bytes to send although it has not asked for them."""
-        self._unasked, self._is_special = unasked, True
+        self._unasked, self.needs_care = unasked, True
 
-    def _read(self, takes_arrived: bool) -> bool:
-        """Read what is buffered, and perhaps what has arrived. Returns whether a request can be taken.
+    def _look(self) -> None:
+        is_unusual = self._is_paused or self._has_left or self._is_stopping or self._unasked is not None
+        self.needs_care = is_unusual or not self._reader.is_between_requests
 
-        A long `Parse` waits for the next byte: unless a `Bind` follows, it costs a plan of its own.
-        """
-        reader, data = self._reader, b""
-        if takes_arrived:
-            data, self._arrived = self._arrived, b""
-        self.requests += reader.requests(data, READ_AT_ONCE)
-        if reader.buffer or self.share.incomplete_bytes:
-            self.share.incomplete_bytes = len(reader.buffer)
-            if self.share.incomplete_bytes > READ_BYTES:
-                self.share.memory.check()
-        if len(self.requests) == 1 and type(last := self.requests[0]) is Parse:
+    def read(self) -> bool:
+        """Make requests of what has `arrived`. Returns whether one can be taken."""
+        data, self.arrived = self.arrived, b""
+        found = self._reader.requests(data, READ_AT_ONCE)
+        if len(found) > 1 and not (self.needs_care or self._reader.buffer):
+            self.requests += found
+            return True
+        return self._take(found)
+
+    def _take(self, found: list[Request]) -> bool:
+        """A long `Parse` waits for the next byte: unless a `Bind` follows, it costs a plan of its own."""
+        reader, share, requests = self._reader, self.share, self.requests
+        requests += found
+        if self.needs_care or not reader.is_between_requests:
+            self._look()
+            share.incomplete_bytes = len(reader.buffer)
+            if share.incomplete_bytes > READ_BYTES:
+                share.memory.check()
+        if len(requests) == 1 and type(last := requests[0]) is Parse:
             return len(last.sql) + 4 * len(last.parameter_types) < _SENT_ALONE_BYTES or not reader.is_between_requests
-        return len(self.requests) > 0
+        return len(requests) > 0
 
     async def next_request(self) -> Request | None:
         """The next request; None if the client has left. Raises the errors of `receive`."""

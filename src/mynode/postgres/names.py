@@ -14,7 +14,6 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Sequence
 
-from mynode.base.limits import PORTION
 from mynode.base.sql_errors import DuplicatePreparedStatementError, InvalidStatementNameError
 from mynode.postgres.portals import Portal
 from mynode.postgres.statements import Statement
@@ -27,12 +26,12 @@ class Names:
     """Implements `session.api.ProtocolNames`.
 
     Args:
-        keep: counts the memory of a new statement or portal.
+        keep: counts the memory of a new statement.
     """
 
     __slots__ = ("_keep", "binds", "portals", "statements")
 
-    def __init__(self, keep: Callable[[Statement | Portal], None]) -> None:
+    def __init__(self, keep: Callable[[Statement], None]) -> None:
         self._keep = keep
         self.statements: dict[str, Statement] = {}
         self.portals: dict[str, Portal] = {}
@@ -81,13 +80,6 @@ class Names:
         ]
 
     # --- portals ------------------------------------------------------------------------------------------------------
-
-    def bind(self, portal: Portal) -> None:
-        """Add a new portal."""
-        portal.number, self.portals[portal.name] = self.binds, portal
-        self.binds += 1
-        if portal.name or portal.kept_bytes > PORTION:
-            self._keep(portal)
 
     def portal_names(self) -> Iterable[str]:
         """See `ProtocolNames.portal_names`."""

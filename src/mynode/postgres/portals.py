@@ -43,7 +43,7 @@ from mynode.base.errors import (
 from mynode.base.limits import MAX_QUERY_BYTES, SESSION_INBOX
 from mynode.postgres import replies
 from mynode.postgres.exchange import Exchange
-from mynode.postgres.formats import Shape, shape, with_types
+from mynode.postgres.formats import shape, with_types
 from mynode.postgres.kept_memory import ENTRY_BYTES
 from mynode.postgres.long_values import encoded, send_long, with_lengths
 from mynode.postgres.rows import data_rows
@@ -81,6 +81,7 @@ class Portal(Struct):
         row_bytes: their approximate size in memory.
         completion: how the statement ended, after it has run.
         encoders: one for each column.
+        is_simple: whether it belongs to a `Query`.
         number: how many portals were bound before it.
         kept_bytes: the portal's approximate size in memory, without its rows.
     """
@@ -90,27 +91,35 @@ class Portal(Struct):
     parameters: Row = ()
     formats: tuple[int, ...] = ()
     tells_columns: bool = False
+    number: int = -1
+    is_simple: bool = False
     is_open: bool = False
     rows: deque[bytes] | None = None
     completion: Completion | None = None
     encoders: Sequence[Encode] = ()
     kept_bytes: int = ENTRY_BYTES
-    number: int = -1
     row_bytes: int = 0
 
 
 class Portals:
     """Runs the portals of one client.
 
+    Attributes:
+        running: the portal whose replies are due. `take_reply` must be called until it is None.
+
     Invariants: `ahead` has the portals that run ahead, in order and at most `AHEAD_AT_MOST`, each with the messages
     before its result. `Exchange.replies` has the messages after the last result, so nothing may be sent before
     `settle`.
     """
 
+    __slots__ = ("_exchange", "_max_rows", "_sent", "_session", "ahead", "running")
+
     def __init__(self, exchange: Exchange, session: PostgresSession) -> None:
         self._exchange = exchange
         self._session = session
         self.ahead: _Ahead = []
+        self.running: Portal | None = None
+        self._max_rows = self._sent = 0
 
     def may_go_on(self, portal: Portal | None) -> bool:
         """Whether `portal`, the one bound last, can be described or run before `settle`."""
@@ -165,7 +174,7 @@ class Portals:
                 self._start(portal)
             for portal, before in started:
                 self._exchange.replies += before
-                await self._receive(portal, 0)
+                await self._receive(portal)
 
     def _check_cancelled(self, before: bytearray) -> None:
         """Fail the next statement for a cancellation that found none running. `before` precedes its result."""
@@ -181,7 +190,7 @@ class Portals:
         self._check_cancelled(before)
         self._start(first, more=tuple([portal.parameters for portal, _ in others]))
         self._exchange.replies += before
-        await self._receive(first, 0)
+        await self._receive(first)
         if (done := first.completion) is None or not done.counts:
             return 1
         words = done.tag.rpartition(" ")[0]
@@ -199,29 +208,46 @@ class Portals:
         """Describe the columns of a result to the client, or report that it has none."""
         self._exchange.replies += shape(columns, formats).described if columns else replies.NO_ROWS
 
-    def run(self, portal: Portal, max_rows: int, is_last: bool, is_simple: bool = False) -> Awaitable[None]:
-        """Run the statement, or continue its cursor, and send at most `max_rows` rows. 0 means all."""
+    def begin(self, portal: Portal, max_rows: int = 0) -> None:
+        """Let the statement run, or continue its cursor, for at most `max_rows` rows. 0 means all.
+
+        The session must be in the right transaction; see `run`.
+        """
         session = self._session
         if session.client.is_cancelled:
             session.check_cancelled()
-        if (session.is_implicit or not is_last) and not portal.is_open:
-            return self._enter_and_run(portal, max_rows, is_last, is_simple)
+        self.running, self._max_rows, self._sent = portal, max_rows, 0
         if portal.is_open or (max_rows and session.is_in_transaction):
             self._start(portal, PortalRequest(portal.name, max_rows, portal.is_open))
         else:
-            self._start(portal)
-        return self._receive(portal, max_rows, is_simple)
+            statement = portal.statement
+            session.start(statement.sql, portal.parameters, statement.parameter_types, statement.known_columns, True)
 
-    async def _enter_and_run(self, portal: Portal, max_rows: int, is_last: bool, is_simple: bool) -> None:
-        session = self._session
-        if await session.enter(portal.statement.sql, portal.statement.kind, is_last=is_last, is_simple=is_simple):
-            self._take_no_columns(portal, is_simple)
+    async def run(self, portal: Portal, max_rows: int, *, is_last: bool) -> None:
+        """Like `begin`, but it enters an implicit transaction if that is needed, and waits for the result."""
+        session, statement = self._session, portal.statement
+        session.check_cancelled()
+        may_enter = (session.is_implicit or not is_last) and not portal.is_open
+        if may_enter and await session.enter(
+            statement.sql, statement.kind, is_last=is_last, is_simple=portal.is_simple
+        ):
+            self._take_no_columns(portal)
             self._exchange.replies += replies.command_complete("BEGIN")
         else:
-            self._start(
-                portal, PortalRequest(portal.name, max_rows) if max_rows and session.is_in_transaction else None
-            )
-            await self._receive(portal, max_rows, is_simple)
+            self.begin(portal, max_rows)
+            await self._finish()
+
+    async def _receive(self, portal: Portal) -> None:
+        """Wait for the result of a statement that has been started."""
+        self.running, self._max_rows, self._sent = portal, 0, 0
+        await self._finish()
+
+    async def _finish(self) -> None:
+        while self.running is not None:
+            if (rest := self.take_reply(self.running)) is not None:
+                await rest
+            elif self.running is not None and not self._session.replies:
+                await self._session.driver.wait()
 
     async def go_on(self, portal: Portal, max_rows: int) -> None:
         """The statement has run, and only its waiting rows are left."""
@@ -274,58 +300,84 @@ class Portals:
             self._session.start(f"CLOSE {always_quoted(name)}", portal=PortalRequest(name, 0, goes_on=True))
             await self._session.final_reply()
 
-    async def _receive(self, portal: Portal, max_rows: int, is_simple: bool = False) -> None:
-        """Take the replies of the running statement, send their rows up to the limit, and say how it has ended."""
-        session, sent = self._session, 0
-        while True:
-            try:
-                while (reply := session.take_reply()) is None:
-                    await session.driver.wait()
-            except StatementFailed as failed:
-                raise failed.in_protocol(is_simple=is_simple) from None
-            try:
-                if reply.columns:
-                    if (found := shape(reply.columns, portal.formats)).lacks_types and reply.is_final:
-                        reply = replace(reply, columns=await self._with_types(portal.statement, reply.columns))
-                        found = shape(reply.columns or (), portal.formats)
-                    self._take_columns(portal, reply.columns or (), found)
-                elif portal.tells_columns:
-                    self._tell_without_columns(portal, reply, is_simple)
-                if rows := reply.rows:
-                    if max_rows and len(rows) > max_rows - sent:
-                        rows = self._keep_rows(portal, rows, max_rows - sent)
-                    if has_long_value(rows):
-                        await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, rows[0])))
-                    else:
-                        self._exchange.replies += data_rows(portal.encoders, rows)
-                    sent += len(rows)
-            except MyNodeError as error:
-                session.check_unsent(reply, error)
-                raise
-            if (completion := reply.completion) is not None:
-                if (max_rows or portal.is_open) and completion.tag.startswith("PORTAL"):
-                    portal.is_open = 0 < max_rows == sent
-                    completion = None if portal.is_open else _without_portal(completion)
-                if completion is not None:
-                    portal.completion, portal.parameters, portal.kept_bytes = completion, (), ENTRY_BYTES
-                    if completion.counts:  # It is bulk, which `_run_in_bulk` reports.
-                        return None
-                return self._complete(portal, sent, max_rows)
-            if await self._stops_early(portal, is_at_limit=0 < max_rows == sent):
-                return self._complete(portal, sent, max_rows)
+    def take_reply(self, portal: Portal) -> Awaitable[None] | None:
+        """Send the next reply of the `running` portal, if it has arrived. Returns what is left to do for it."""
+        try:
+            reply = self._session.take_reply()
+        except StatementFailed as failed:
+            self.running = None
+            raise failed.in_protocol(is_simple=portal.is_simple) from None
+        return None if reply is None else self._send(portal, reply)
 
-    async def _stops_early(self, portal: Portal, *, is_at_limit: bool) -> bool:
-        """After a part of a result: whether the client can fetch no further rows."""
-        if is_at_limit and not (portal.is_open or self._session.is_in_transaction):
+    def _send(self, portal: Portal, reply: StatementReply, has_types: bool = False) -> Awaitable[None] | None:
+        exchange, rows = self._exchange, reply.rows
+        try:
+            if columns := reply.columns:
+                if (found := shape(columns, portal.formats)).lacks_types and reply.is_final and not has_types:
+                    return self._send_with_types(portal, reply, columns)
+                if portal.tells_columns:
+                    portal.tells_columns, portal.statement.known_columns = False, columns
+                    exchange.replies += found.described
+                elif (known := portal.statement.known_columns) and known is not columns:
+                    check_columns(known, columns)
+                portal.encoders = found.encoders
+            elif portal.tells_columns:
+                self._tell_without_columns(portal, reply)
+            if rows:
+                if self._max_rows and len(rows) > self._max_rows - self._sent:
+                    rows = self._keep_rows(portal, rows, self._max_rows - self._sent)
+                self._sent += len(rows)
+                if has_long_value(rows):
+                    return self._send_long(portal, reply, rows[0])
+                exchange.replies += data_rows(portal.encoders, rows)
+        except MyNodeError as error:
+            self.running = None
+            self._session.check_unsent(reply, error)
+            raise
+        return self._after_part(portal) if reply.completion is None else self._end(portal, reply.completion)
+
+    def _end(self, portal: Portal, completion: Completion) -> None:
+        self.running = None
+        if (self._max_rows or portal.is_open) and completion.tag.startswith("PORTAL"):
+            portal.is_open, completion = 0 < self._max_rows == self._sent, _without_portal(completion)
+        if not portal.is_open:
+            portal.completion, portal.parameters, portal.kept_bytes = completion, (), ENTRY_BYTES
+        if not (self._max_rows or completion.notices or completion.counts):
+            self._exchange.replies += replies.command_complete(completion.tag)
+        elif not completion.counts:  # Otherwise it is bulk, which `_run_in_bulk` reports.
+            self._complete(portal, self._sent, self._max_rows)
+
+    async def _send_with_types(self, portal: Portal, reply: StatementReply, columns: tuple[ColumnInfo, ...]) -> None:
+        typed = replace(reply, columns=await self._with_types(portal.statement, columns))
+        if (rest := self._send(portal, typed, has_types=True)) is not None:
+            await rest
+
+    async def _send_long(self, portal: Portal, reply: StatementReply, row: Row) -> None:
+        try:
+            await send_long(self._exchange, b"D", partial(with_lengths, encoded(portal.encoders, row)))
+        except MyNodeError as error:
+            self.running = None
+            self._session.check_unsent(reply, error)
+            raise
+        if reply.completion is None:
+            await self._after_part(portal)
+        else:
+            self._end(portal, reply.completion)
+
+    async def _after_part(self, portal: Portal) -> None:
+        """The statement is stopped if the client can fetch no further rows."""
+        if 0 < self._max_rows == self._sent and not (portal.is_open or self._session.is_in_transaction):
+            self.running = None
             await self._session.pass_over()
-            return True
-        if portal.row_bytes - _ROW_BYTES * len(portal.rows or ()) > MAX_QUERY_BYTES:
+            self._complete(portal, self._sent, self._max_rows)
+        elif portal.row_bytes - _ROW_BYTES * len(portal.rows or ()) > MAX_QUERY_BYTES:
+            self.running = None
             await self._session.pass_over()
             raise QueryMemoryError(
                 "the rows of a suspended portal do not fit into memory", hint="Execute it without a row limit."
             )
-        await self._exchange.flush_if_large()
-        return False
+        else:
+            await self._exchange.flush_if_large()
 
     async def _with_types(self, statement: Statement, columns: tuple[ColumnInfo, ...]) -> tuple[ColumnInfo, ...]:
         """The columns of a write outside a transaction, with the types that its stored outcome only names.
@@ -349,25 +401,17 @@ class Portals:
         portal.row_bytes += sum(map(len, messages)) + _ROW_BYTES * len(messages)
         return rows[:wanted]
 
-    def _tell_without_columns(self, portal: Portal, reply: StatementReply, is_simple: bool) -> None:
+    def _tell_without_columns(self, portal: Portal, reply: StatementReply) -> None:
         if reply.rows or (reply.completion is not None and _has_no_columns(portal, reply.completion)):
             portal.tells_columns = False
             self._exchange.replies += replies.columns([])
         elif reply.completion is not None:
-            self._take_no_columns(portal, is_simple)
+            self._take_no_columns(portal)
 
-    def _take_no_columns(self, portal: Portal, is_simple: bool) -> None:
+    def _take_no_columns(self, portal: Portal) -> None:
         if portal.tells_columns:
             portal.tells_columns, portal.statement.known_columns = False, ()
-            self._exchange.replies += b"" if is_simple else replies.NO_ROWS
-
-    def _take_columns(self, portal: Portal, columns: tuple[ColumnInfo, ...], found: Shape) -> None:
-        if portal.tells_columns:
-            portal.tells_columns, portal.statement.known_columns = False, columns
-            self._exchange.replies += found.described
-        elif (known := portal.statement.known_columns) and known is not columns:
-            check_columns(known, columns)
-        portal.encoders = found.encoders
+            self._exchange.replies += b"" if portal.is_simple else replies.NO_ROWS
 
 
 def _bulk_of(ahead: tuple[Portal, bytearray]) -> object:

@@ -24,15 +24,15 @@ def data_rows(encoders: Sequence[Encode], rows: Sequence[Row], kind: bytes = b"D
     if len(rows) > _FEW_ROWS and count:
         from_records = stored_rows.data_rows(encoders, rows, kind) if type(rows) is StoredRows else None
         return from_records or by_column.data_rows(encoders, rows, kind)
-    messages: list[bytes] = []
+    parts: list[bytes] = []
     for row in rows:
-        parts: list[bytes] = []
-        for encode, value in zip(encoders, row, strict=True):
+        head, size = len(parts), 6 + 4 * count
+        parts.append(b"")
+        for at, value in enumerate(row):
             if value is None:
                 parts.append(_NULL)
             else:
-                data = encode(value)
-                parts += pack_length(len(data)), data
-        body = b"".join(parts)
-        messages += pack_head(kind, len(body) + 6, count), body
-    return b"".join(messages)
+                parts += pack_length(length := len(data := encoders[at](value))), data
+                size += length
+        parts[head] = pack_head(kind, size, count)
+    return b"".join(parts)

@@ -105,8 +105,9 @@ class PostgresSession:
         self.connection = sessions.connect(user)
         self._id = random.randbytes(16)
         self._sequence = 0
-        self._replies, self.connection.on_news = self.connection.waiting, self.driver.wake
-        self._status = TransactionStatus.IDLE
+        self.replies, self.connection.on_news = self.connection.waiting, self.driver.wake
+        self.node_status = TransactionStatus.IDLE
+        """That of the transaction, implicit or not."""
         self._ending = self._described = 0
         """The last statement of our own that ends or fails a transaction. If the node refuses it, the connection ends,
         or the client's next writes would be acknowledged in a transaction that nobody commits."""
@@ -119,7 +120,8 @@ class PostgresSession:
         self._stop: Callable[[], None] | None = None
         self.client = self.connection.client
         self.connection.on_signal, self.client.host, self.client.is_postgres = self._on_signal, client_host, True
-        self.is_listening = False
+        self.is_listening = self.has_news = False
+        """Whether `news` or `take_notifications` may have any."""
         self.has_signals = False
         """Whether the session listens, or has sent a signal that is not dealt with. Most never do."""
         self.ended: ErrorInfo | None = None
@@ -128,7 +130,7 @@ class PostgresSession:
     @property
     def is_in_transaction(self) -> bool:
         """Whether a transaction is open, implicit or not."""
-        return self.is_implicit or self._status is not TransactionStatus.IDLE
+        return self.is_implicit or self.node_status is not TransactionStatus.IDLE
 
     @property
     def is_running(self) -> bool:
@@ -143,17 +145,12 @@ class PostgresSession:
     @property
     def status(self) -> TransactionStatus:
         """The status of the client's transaction. An implicit one does not count."""
-        return TransactionStatus.IDLE if self.is_implicit else self._status
-
-    @property
-    def has_news(self) -> bool:
-        """Whether `news` or `take_notifications` may have any."""
-        return self._told is not self._reported or self.has_signals
+        return TransactionStatus.IDLE if self.is_implicit else self.node_status
 
     def news(self) -> Mapping[str, str]:
         """The settings that have changed since they were last reported to the client."""
         news = {name: value for name, value in self._reported.items() if self._told.get(name) != value}
-        self._told = self._reported
+        self._told, self.has_news = self._reported, self.has_signals
         return news
 
     @property
@@ -168,7 +165,8 @@ class PostgresSession:
             stop()
 
     def _on_signal(self, signal: Signal) -> None:
-        self.ended, self.has_signals = self.ended or signal.ended, True
+        self.ended = self.ended or signal.ended
+        self.has_signals = self.has_news = True
         if self.ended is not None and self._stop is not None:
             self._stop()
         self.driver.wake()
@@ -229,10 +227,9 @@ class PostgresSession:
             declared: if given, the statement is only described. `StatementRequest` explains the others.
         """
         self._sequence = sequence = self._sequence + 1
-        runs_ahead = self._answered < sequence - 1
         self.connection.run(StatementRequest(
             self._id, sequence, sql, parameters, NO_TIMEOUT_MS, False, 0, None, None, more, declared, portal, types,
-            runs_ahead, known_columns, at_start, takes_records, is_bulk,
+            self._answered < sequence - 1, known_columns, at_start, takes_records, is_bulk,
         ))  # fmt: skip
 
     def take_reply(self) -> StatementReply | None:
@@ -242,13 +239,13 @@ class PostgresSession:
             StatementFailed: the final reply is an error.
             ShuttingDownError: the node is stopping. No more replies follow.
         """
-        if not self._replies:
+        if not self.replies:
             if self.connection.is_closed:
                 raise ShuttingDownError.of_node()
             return None
         reply = self.connection.take()
         if reply.transaction is not None:
-            self._answered, self._status = reply.sequence, reply.transaction
+            self._answered, self.node_status = reply.sequence, reply.transaction
         elif reply.is_final:  # It has not reached the session.
             self._answered = reply.sequence
             return self._checked(reply)
@@ -291,7 +288,7 @@ class PostgresSession:
             user, role = settings.get(AUTHORIZATION, self._user), settings.get(ROLE, NO_ROLE)
             is_superuser = self._sessions.is_superuser(user if role == NO_ROLE else role)
             reported |= {AUTHORIZATION: user, "is_superuser": "on" if is_superuser else "off"}
-        self._reported = reported
+        self._reported, self.has_news = reported, True
 
     async def run(self, sql: str) -> StatementReply:
         """Run a statement that returns no rows. Returns its final reply. Raises the errors of `next_reply`."""
