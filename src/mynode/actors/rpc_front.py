@@ -35,7 +35,7 @@ from mynode.actors.protocol import (
     WakeUp,
 )
 from mynode.actors.shared.alarms import Alarms
-from mynode.actors.sql_session import StatementRunner
+from mynode.actors.sql_session import Front, StatementRunner
 from mynode.base.errors import MyNodeError, NodeBusyError, ShuttingDownError
 from mynode.base.ids import SessionId
 from mynode.base.limits import MAX_SESSIONS, SESSION_INBOX
@@ -89,7 +89,7 @@ class RpcFrontActor:
     ) -> None:
         self._inbox, self._alarms = inbox, alarms
         self._runner, self._waits, self._locks = runner, runner.waits, locks
-        self._make_session, runner.front = make_session, self
+        self._make_session, runner.front = make_session, Front(self._current_refusal, self._admits)
         self._refusal = refusal
         self._sessions: dict[Connection, dict[SessionId, OpenSession]] = {}
         self._closing: dict[OpenSession, None] = {}
@@ -227,11 +227,11 @@ class RpcFrontActor:
         is_full = self._count.value + self._sessions_beside() >= MAX_SESSIONS
         return _busy(f"the node has {MAX_SESSIONS} open sessions") if is_full else None
 
-    def refusal(self) -> MyNodeError | None:
+    def _current_refusal(self) -> MyNodeError | None:
         """See `Front`."""
         return ShuttingDownError.of_node() if self._draining else self._refusal()
 
-    def admits(self, session: OpenSession, refusal: MyNodeError | None) -> bool:
+    def _admits(self, session: OpenSession, refusal: MyNodeError | None) -> bool:
         """See `Front`. A session without a statement rests."""
         if not session.waiting:
             if not session.has_ended:

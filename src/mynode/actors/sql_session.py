@@ -17,7 +17,7 @@ from __future__ import annotations
 from collections.abc import Awaitable, Callable, Iterable, Mapping
 from functools import partial
 from math import inf
-from typing import Any, Final, Protocol
+from typing import Any, Final
 
 import trio
 
@@ -30,6 +30,7 @@ from mynode.actors.plumbing.state_access import StateAccess
 from mynode.actors.protocol import FrontMessage, WakeUp
 from mynode.actors.shared.scheduler import Scheduler
 from mynode.base.errors import InvariantViolation, MyNodeError, QueryMemoryError
+from mynode.base.frozen import Frozen
 from mynode.base.invariant import unreachable, without_message
 from mynode.base.log import Log
 from mynode.base.pausing import TURN_S, End, GoOn, Pause, Stack, on_spare_stack
@@ -48,14 +49,17 @@ _WAITS: Final = object()
 _WAKE_UP: Final = WakeUp()
 
 
-class Front(Protocol):
-    """What the runner needs of rpc_front."""
+class Front(Frozen):
+    """What rpc_front decides for the runner.
 
-    def refusal(self) -> MyNodeError | None:
-        """Why no statement may begin outside a transaction."""
+    Attributes:
+        refusal: returns why no statement may begin outside a transaction, if so.
+        admits: gets an idle session and that error. If no statement of the session may begin, it deals with the
+            session and returns False.
+    """
 
-    def admits(self, session: OpenSession, refusal: MyNodeError | None) -> bool:
-        """Whether the idle session has a statement that may begin. If not, this deals with the session."""
+    refusal: Callable[[], MyNodeError | None]
+    admits: Callable[[OpenSession, MyNodeError | None], bool]
 
 
 class StatementRunner:

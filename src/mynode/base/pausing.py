@@ -318,7 +318,7 @@ class Stack(greenlet):
             return ended.args[0]
         finally:
             self.job = repr
-            self.gr_context = self.variables = None
+            getcurrent().gr_context = self.variables = None
 
     @property
     def _due(self) -> float:

@@ -17,7 +17,7 @@ import types
 from collections.abc import Awaitable, Callable, Coroutine, Generator
 from contextvars import Context, ContextVar
 from operator import call
-from typing import Any, Final, cast
+from typing import Any, Final
 
 import outcome
 import trio
@@ -83,7 +83,8 @@ class Driver:
         while (result := step()) is None:
             if self._is_stepping:
                 self._step = step
-                return cast("T", (yield _NEWS).unwrap())
+                found: T = (yield _NEWS).unwrap()
+                return found
             yield from self.wait()
         return result
 

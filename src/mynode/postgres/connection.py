@@ -299,7 +299,8 @@ class PostgresConnection:
             statements = statements_of(sql)
             if len(statements) == 1 and not statements[0][0] and (kind := kind_of(sql)) is not Kind.COPY:
                 self._requests.appendleft(_SYNC)
-                return self._runner.begin(Portal("", Statement(statements[0][1], kind), (), (), True, -1, True))
+                self._runner.begin(Portal("", Statement(statements[0][1], kind), (), (), True, -1, True))
+                return None
         self._is_simple = True
         return self._run_script(sql)
 
@@ -395,7 +396,8 @@ class PostgresConnection:
         except MyNodeError:
             self._portals.pop("", None)
             raise
-        return self._add_portal(Portal("", statement, values[: statement.used], formats, False, self._names.binds))
+        self._add_portal(Portal("", statement, values[: statement.used], formats, False, self._names.binds))
+        return None
 
     async def _bind_with_checks(self, request: Bind) -> None:
         statement, name, given = self._names.statement(request.statement), request.portal, request.values
@@ -462,15 +464,14 @@ class PostgresConnection:
         if portal is None or portal.name != request.portal or self._exchange.share.is_too_large:
             return self._execute_earlier(request)
         self._bound, portal.tells_columns = None, request.describes
-        max_rows = (
-            request.max_rows and not portal.statement.is_only_write and request.max_rows
-        )  # JDBC's batches ask for 1.
+        max_rows = 0 if portal.statement.is_only_write else request.max_rows  # JDBC's batches ask for 1.
         is_last = self._exchange.sync_follows()
         if runner.ahead or not is_last:
             if not max_rows and runner.run_ahead(portal):
                 return None
         elif not (self._session.is_implicit or portal.statement.kind in _WITHOUT_RESULT):
-            return runner.begin(portal, max_rows)
+            runner.begin(portal, max_rows)
+            return None
         return self._run(portal, max_rows, is_last)
 
     async def _execute_earlier(self, request: Execute) -> None:
@@ -520,7 +521,10 @@ class PostgresConnection:
         self._exchange.replies += replies.CLOSED
 
     def _sync(self, _: Sync) -> _Rest:
-        return self._commit_implicit() if self._session.is_implicit else self._ready()
+        if self._session.is_implicit:
+            return self._commit_implicit()
+        self._ready()
+        return None
 
     async def _commit_implicit(self) -> None:
         self._is_simple = True

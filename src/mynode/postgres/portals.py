@@ -334,7 +334,10 @@ class Portals:
             self.running = None
             self._session.check_unsent(reply, error)
             raise
-        return self._after_part(portal) if reply.completion is None else self._end(portal, reply.completion)
+        if reply.completion is None:
+            return self._after_part(portal)
+        self._end(portal, reply.completion)
+        return None
 
     def _end(self, portal: Portal, completion: Completion) -> None:
         self.running = None

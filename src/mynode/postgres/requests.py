@@ -402,7 +402,7 @@ def _parse(kind: int, body: bytes | bytearray) -> Request:
         # From one run of a statement to the next, only its values differ. So the bytes around them are read once.
         at = body.index(0, body.index(0) + 1) + 1
         at += 4 + 2 * (body[at] << 8 | body[at + 1])
-        if len(body) > PORTION:
+        if len(body) > PORTION or isinstance(body, bytearray):
             return _long_bind(body, at)
         portal, statement, formats, count = _before_values(body[:at])
         values, at = _values(body, at, count) if count else ((), at)

@@ -17,7 +17,7 @@ from __future__ import annotations
 import asyncio
 from collections.abc import Callable
 from struct import Struct
-from typing import Any, Final, cast
+from typing import Any, Final
 
 from grpclib.const import Status
 from grpclib.exceptions import GRPCError
@@ -276,7 +276,8 @@ class DirectSender:
     def __init__(self, stream: Stream, field: int) -> None:
         self._id, self._tag = stream.id or unreachable("the stream is open"), field_tag(field, DELIMITED)
         self._http2 = http2_of(stream.connection)
-        self._transport = cast("PolledTransport", transport_of(stream.connection))
+        transport = transport_of(stream.connection)
+        self._transport = transport if isinstance(transport, PolledTransport) else unreachable("the poller serves it")
 
     def send_nowait(self, value: bytes) -> bool:
         """Returns False, and sends nothing, if that is not possible now. No other message may be half sent."""

@@ -157,7 +157,7 @@ def _offer(job: Job, submission: Submission) -> Steps[BatchAnswer]:
     if submission.is_unsure:  # A batch without writes stores no outcome, so the earlier entry could still be applied.
         return Returned(is_unsure=True)
     submission.is_unsure = True
-    answer = yield RunInBatch(job)
+    answer: object = yield RunInBatch(job)
     if isinstance(answer, (Settled, Lost)):
         submission.is_unsure = False
     elif isinstance(answer, (Blocked, Returned)):

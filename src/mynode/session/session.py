@@ -283,7 +283,8 @@ class Session:
         """The statement to run. None if the request only moves the session or asks for a description, and is done."""
         data = self.data
         if request.move is not None:
-            return (yield from arrive(self._runner, self._engine, request, request.move))
+            yield from arrive(self._runner, self._engine, request, request.move)
+            return None
         if data.needs_defaults and data.block is None and not self._sets_database(request):
             yield from self._enter()
         try:
@@ -294,7 +295,8 @@ class Session:
         if data.tracing is not None:
             data.tracing.mark(Point.PARSED)
         if request.declared is not None:
-            return (yield from self._runner.describe(request, parsed, request.declared))
+            yield from self._runner.describe(request, parsed, request.declared)
+            return None
         return parsed
 
     def _enter(self) -> Steps[None]:

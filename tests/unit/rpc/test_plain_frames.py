@@ -56,8 +56,9 @@ def test_flow_control_holds_on_both_sides() -> None:
     assert not count_sent(client, 1, 20_000), "longer than a frame"
     assert [count_sent(client, 1, 16_000) for _ in range(5)] == [True, True, True, True, False]
     assert all(count_received(server, 1, 16_000) for _ in range(4))
+    assert not count_received(server, 1, 16_000), "h2 must read a frame beyond the window"
     with pytest.raises(FlowControlError):
-        count_received(server, 1, 16_000)
+        server.receive_data((16_000).to_bytes(3) + b"\0\0" + (1).to_bytes(4) + bytes(16_000))
 
 
 def test_a_stream_that_has_ended_is_left_to_h2() -> None:

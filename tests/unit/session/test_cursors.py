@@ -121,8 +121,8 @@ def test_what_a_cursor_holds_is_let_go(session: LocalSession) -> None:
 
 
 def test_a_portal_gives_the_rows_of_a_query_in_portions(session: LocalSession) -> None:
-    def ask(portal: Portal) -> StatementReply:
-        request = replace(session.request("SELECT a FROM t ORDER BY a"), portal=portal)
+    def ask(portal: Portal, sql: str = "SELECT a FROM t ORDER BY a") -> StatementReply:
+        request = replace(session.request(sql), portal=portal)
         (reply,) = session.replies(session.steps(request))
         return reply
 
@@ -130,7 +130,10 @@ def test_a_portal_gives_the_rows_of_a_query_in_portions(session: LocalSession) -
     assert ask(Portal("p", 3)).rows == [(1,), (2,), (3,)]
     last = ask(Portal("p", 3, goes_on=True))
     assert (last.rows, last.completion) == ([(4,), (5,)], Completion("PORTAL 2", 2))
-    assert len(ask(Portal("", 1)).rows) == len(ask(Portal("", 1)).rows) == 1
+    long = "SELECT generate_series(1, 100000)"
+    assert ask(Portal("", 1), long).rows == ask(Portal("", 1), long).rows == [(1,)]
+    short = ask(Portal("", 1))
+    assert (len(short.rows), short.completion) == (5, Completion("SELECT 5", 5)), "the protocol keeps the other rows"
 
 
 steps = st.tuples(st.sampled_from(FetchFrom), st.integers(-7, 7))

@@ -24,8 +24,8 @@ from mynode.actors.shared.links import PeerLinks
 from mynode.base.errors import NodeBusyError
 from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.mvcc.view import ReadView
+from mynode.raft.effects import Role
 from mynode.raft.messages import ReadIndexRequest, ReadIndexResponse
-from mynode.raft.roles import Role
 
 
 class TermChecks:
