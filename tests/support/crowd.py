@@ -12,7 +12,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
 from mynode.actors.sql_session import StatementRunner
 from mynode.base.pausing import Pause, counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
@@ -27,18 +27,18 @@ def watch_batches(monkeypatch: pytest.MonkeyPatch) -> list[str]:
     """The statements that have succeeded without a task of their own, except for a single pause."""
     answered: list[str] = []
     long_waits = Counter()
-    reply, wait_long = StatementRunner._reply, StatementRunner._wait_long
+    end, wait_long = OpenSession.end, StatementRunner._wait_long
 
-    def replied(self, session, final):
+    def ended(session, now, final, runs):
         if final.error is None and session.request.sql != OPENING and long_waits[session.activity] <= 1:
             answered.append(session.request.sql)
-        return reply(self, session, final)
+        return end(session, now, final, runs)
 
     def waited(self, session, effect):
         long_waits[session.activity] += 1 if effect == Pause() else 2
         return wait_long(self, session, effect)
 
-    monkeypatch.setattr(StatementRunner, "_reply", replied)
+    monkeypatch.setattr(OpenSession, "end", ended)
     monkeypatch.setattr(StatementRunner, "_wait_long", waited)
     return answered
 

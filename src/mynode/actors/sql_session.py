@@ -168,7 +168,8 @@ class StatementRunner:
             session.send_releases(self._locks.unlock)
         if session.seat is not None and type(effect) is not Pause:
             self._scheduler.leave(session.seat)
-        return _HANDLERS.get(type(effect), _WAIT_LONG)(self, session, effect)
+        handler = _HANDLERS.get(type(effect))
+        return self._wait_long(session, effect) if handler is None else handler(self, session, effect)
 
     def _end_all(self) -> None:
         answered, self._answered, now = self._answered, [], self._clock()
@@ -317,7 +318,6 @@ _HANDLERS: Final[Mapping[type, Callable[[StatementRunner, OpenSession, Any], Ans
     Announcement: lambda _, session, _effect: _announcement(session),
     End: StatementRunner._fail,
 }
-_WAIT_LONG: Final = StatementRunner._wait_long
 
 
 async def _answer_of(wait: Callable[[], Awaitable[Answer]]) -> Answer:

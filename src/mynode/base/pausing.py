@@ -293,9 +293,10 @@ class Stack(greenlet):
         is_kept: whether a step has waited on it, and so has ended the job.
         end: the reason why the statement was ended during a pause in `empty`, until it can be raised.
         pauses_left: given in `without_waits`.
+        result: that of its job, or an effect, until `resume` takes it. An idle stack must not keep a large reply.
     """
 
-    __slots__ = ("began", "end", "is_kept", "job", "pauses_left", "prolonged", "variables", "work")
+    __slots__ = ("began", "end", "is_kept", "job", "pauses_left", "prolonged", "result", "variables", "work")
 
     def __init__(self) -> None:
         self.work, self.is_kept = NO_WORK, False
@@ -304,11 +305,22 @@ class Stack(greenlet):
         self.began = self.prolonged = -inf
         self.end: BaseException | None = None
         self.pauses_left: float | None = None
+        self.result: object = None
 
     def run(self) -> None:
-        """The greenlet's function."""
+        """The greenlet's function. A job that has waited may end under another parent than it has begun with."""
         while True:
-            self.parent.switch(self._result_of_job())
+            self.result = self._result_of_job()
+            self.parent.switch()
+
+    def resume(self, parent: greenlet) -> object:
+        """Run until the job ends or a step waits, and return its result or the effect."""
+        self.parent = parent
+        self.switch()
+        result, self.result = self.result, None
+        if not self.is_kept and len(stacks := _idle.stacks) < _MOST_IDLE:
+            stacks.append(self)
+        return result
 
     def _result_of_job(self) -> object:
         try:
@@ -352,9 +364,9 @@ class Stack(greenlet):
     def _yield(self, effect: object) -> Any:
         """Hand the effect to the other stack, and keep this one until the answer comes."""
         work = self.work
-        work.stack = self
+        work.stack, self.result = self, effect
         work.needs_care = self.is_kept = True
-        self.parent.switch(effect)
+        self.parent.switch()
         work.stack = None
         if isinstance(work.answer, BaseException):
             raise work.take_answer()
@@ -384,13 +396,9 @@ def on_spare_stack(job: Callable[[Stack], object]) -> object:
     """
     stacks = _idle.stacks
     stack = stacks.pop() if stacks else Stack()
-    stack.parent = parent = getcurrent()
-    stack.job = job
+    stack.job, parent = job, getcurrent()
     stack.gr_context = stack.variables = parent.gr_context
-    result = stack.switch()
-    if not stack.is_kept and len(stacks) < _MOST_IDLE:
-        stacks.append(stack)
-    return result
+    return stack.resume(parent)
 
 
 class Work(Struct, eq=False):
@@ -424,11 +432,8 @@ class Work(Struct, eq=False):
         self.answer, answer = answer, None
         if (stack := self.stack) is None:
             return on_spare_stack(self._only_step)
-        stack.parent, stack.began = getcurrent(), _clock.now()
-        effect = stack.switch()
-        if not stack.is_kept and len(_idle.stacks) < _MOST_IDLE:
-            _idle.stacks.append(stack)
-        return effect
+        stack.began = _clock.now()
+        return stack.resume(getcurrent())
 
     def _only_step(self, stack: Stack) -> object:
         return self.step(stack, self.take_answer())

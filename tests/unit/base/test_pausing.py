@@ -23,6 +23,7 @@ from mynode.base.pausing import (
     Work,
     counted_turns,
     empty,
+    on_spare_stack,
     paced,
     pause_if_due,
     prolong_turn,
@@ -452,3 +453,19 @@ def test_work_that_pauses_inside_another_context_goes_on_in_it() -> None:
 
     work = Work(steps(), Context())
     assert [work.advance(), work.advance(), work.advance()] == ["effect", ("inner", "outer"), END]
+
+
+def test_a_step_that_has_waited_ends_in_the_job_that_continues_it() -> None:
+    def steps() -> Generator[object]:
+        yield wait_for("question")
+
+    work = Work(steps(), Context())
+    assert on_spare_stack(lambda stack: work.step(stack, None)) == "question"
+    assert on_spare_stack(lambda stack: [work.step(stack, "answer")]) == ["answer"]
+    assert work.advance() is END
+
+
+def test_an_idle_stack_keeps_no_effect() -> None:
+    effect = Work((set() for _ in range(1)), Context()).advance()
+    kept, effect = weakref.ref(effect), None
+    assert kept() is None
