@@ -37,7 +37,17 @@ from mynode.base.pausing import TURN_S, End, GoOn, Pause, Stack, on_spare_stack
 from mynode.session.api import ErrorInfo, StatementReply
 from mynode.session.arrival import announce_effect
 from mynode.session.batch_messages import Returned
-from mynode.session.effects import Answer, CopyLimit, Emit, Limit, Lock, OpenFreshView, OpenView, RunInBatch
+from mynode.session.effects import (
+    Answer,
+    CopyLimit,
+    Emit,
+    LeadersView,
+    Limit,
+    Lock,
+    OpenFreshView,
+    OpenView,
+    RunInBatch,
+)
 from mynode.session.statistics import Ended, Statistics
 from mynode.sql.builtins.slots import Announcement
 from mynode.sql.syntax.masking import without_literals
@@ -197,6 +207,8 @@ class StatementRunner:
             return session.why_interrupted()
         if effect.since_arrival and session.round <= self.waits.confirmed:
             return self._newest.value
+        if effect.takes_leaders_view and (view := self._access.leaders_view()) is not None:
+            return LeadersView(view)
         self.waits.readers.append(session)
         return self._wait(session) if session.has_deadline else _WAITS
 

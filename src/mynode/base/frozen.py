@@ -40,16 +40,3 @@ class Frozen(msgspec.Struct, frozen=True, array_like=True, forbid_unknown_fields
     """
 
     __dataclass_fields__ = _Fields()
-
-
-def without_last_defaults(record: Frozen) -> list[object]:
-    """The array that msgspec would encode, without the fields at its end that have their defaults.
-
-    An older release refuses fields that it does not know, and msgspec's `omit_defaults` has no effect on arrays.
-    """
-    values, tag = list(msgspec.structs.astuple(record)), record.__struct_config__.tag
-    for default in reversed(record.__struct_defaults__):
-        if values[-1] != default:
-            break
-        values.pop()
-    return values if tag is None else [tag, *values]

@@ -313,9 +313,8 @@ class Stack(greenlet):
             self.result = self._result_of_job()
             self.parent.switch()
 
-    def resume(self, parent: greenlet) -> object:
-        """Run until the job ends or a step waits, and return its result or the effect."""
-        self.parent = parent
+    def resume(self) -> object:
+        """Run until the job ends or a step waits, and return its result or the effect. The caller is its `parent`."""
         self.switch()
         result, self.result = self.result, None
         if not self.is_kept and len(stacks := _idle.stacks) < _MOST_IDLE:
@@ -396,9 +395,10 @@ def on_spare_stack(job: Callable[[Stack], object]) -> object:
     """
     stacks = _idle.stacks
     stack = stacks.pop() if stacks else Stack()
-    stack.job, parent = job, getcurrent()
+    stack.job = job
+    stack.parent = parent = getcurrent()
     stack.gr_context = stack.variables = parent.gr_context
-    return stack.resume(parent)
+    return stack.resume()
 
 
 class Work(Struct, eq=False):
@@ -432,8 +432,8 @@ class Work(Struct, eq=False):
         self.answer, answer = answer, None
         if (stack := self.stack) is None:
             return on_spare_stack(self._only_step)
-        stack.began = _clock.now()
-        return stack.resume(getcurrent())
+        stack.parent, stack.began = getcurrent(), _clock.now()
+        return stack.resume()
 
     def _only_step(self, stack: Stack) -> object:
         return self.step(stack, self.take_answer())

@@ -92,6 +92,7 @@ class Machine:
         "_overlays",
         "_past",
         "_staging",
+        "_term",
         "_time_ms",
         "_written_bytes",
         "applied_index",
@@ -115,7 +116,7 @@ class Machine:
         """Those of the adopted tree. During `apply`, `_staging` is ahead."""
         self._journal = Journal(engine.tree)
         self._feed = Feed()
-        self._written_bytes = self._time_ms = 0
+        self._written_bytes = self._time_ms = self._term = 0
         self._gaps = Gaps()
         self._lead_lineage()
         self.applied_index: LogIndex = engine.applied_index
@@ -173,14 +174,16 @@ class Machine:
             yield from self._past.end_entry(editor, entry.index, entry.time_ms)
             last_index = entry.index
         self._engine.adopt(editor.commit(), last_index, entries[-1].term, membership, written_bytes=self._written_bytes)
-        self._overlays, self.applied_index = self._staging.overlays, last_index
+        self._overlays, self.applied_index, self._term = self._staging.overlays, last_index, entries[-1].term
         self._feed.has_readers = self._journal.head.oldest_logical > 0
         return outcomes
 
     def view(self) -> ReadView:
         """The newest state."""
         tree = overlaid(self._engine.tree, self._overlays)
-        return ReadView(self.applied_index, tree, gaps=self._gaps, lineage=self._past.lineage, feed=self._feed)
+        return ReadView(
+            self.applied_index, tree, term=self._term, gaps=self._gaps, lineage=self._past.lineage, feed=self._feed
+        )
 
     def status(self) -> MachineStatus:
         """Sizes for operators."""

@@ -63,6 +63,7 @@ CHANGING: Final = 1 << 15
 AWAIT: Final = 1 << 16
 """Granted when nobody else is `CHANGING` the key. It is never held, so it keeps nobody out afterwards."""
 NOT_HELD: Final = NOWAIT | AWAIT
+HELD: Final = ~NOT_HELD
 BY_NAME: Final = 1 << 17
 """Added to the modes of LOCK TABLE. It conflicts with nothing; see `transactions.locked_tables`."""
 
@@ -159,7 +160,7 @@ class Scopes(Protocol):
     """
 
     is_eager: bool
-    refused: list[bytes]
+    refused: Sequence[bytes]
     side_effects: SideEffects | None
 
     def begin(self, transaction: Transaction, *, catches_waits: bool) -> Transaction:

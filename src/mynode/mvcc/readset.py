@@ -21,7 +21,7 @@ KeyRange: TypeAlias = tuple[bytes, bytes | None]
 
 _ITEM_OVERHEAD_BYTES: Final = 10
 """The maximum encoding overhead of a key or a range."""
-_FEW_KEYS: Final = 4
+_FEW_KEYS: Final = 8
 _PART_ITEMS: Final = 256
 _MANY_HALVINGS: Final = 8
 """Once half of a set's gaps were closed so many times, its ranges cover most of the keys that it has not read."""
@@ -73,8 +73,14 @@ class ReadSet(Struct, eq=False):
     def add_each(self, keys: Collection[bytes]) -> None:
         """Like `add_key` for each of these different keys, but faster. Can pause."""
         if len(keys) <= _FEW_KEYS:
+            own, size_bytes = self.keys, self.size_bytes
             for key in keys:
-                self.add_key(key)
+                if key not in own:
+                    own[key] = None
+                    size_bytes += len(key) + _ITEM_OVERHEAD_BYTES
+            self.size_bytes = size_bytes
+            if size_bytes > _SMALL_BYTES:
+                self._bound()
             return
         for portion in in_portions(keys):
             if new := list(filterfalse(self.keys.__contains__, portion)):
@@ -124,11 +130,13 @@ class ReadSet(Struct, eq=False):
 
     def add_all(self, other: ReadSet) -> None:
         """Add everything that another transaction has read. Can pause."""
-        self.add_each(other.keys)
-        for key in other.present:
-            self.add_present(key)
-        for low, high in other.ranges:
-            self.add_range(low, high)
+        if other.keys:
+            self.add_each(other.keys)
+        if other.present or other.ranges:
+            for key in other.present:
+                self.add_present(key)
+            for low, high in other.ranges:
+                self.add_range(low, high)
 
     def clear(self) -> None:
         """Forget all reads, because another set has taken them over."""

@@ -8,7 +8,7 @@ from itertools import chain, starmap
 from operator import itemgetter
 from typing import Any, Final
 
-from mynode.base.ids import Version
+from mynode.base.ids import Term, Version
 from mynode.base.pausing import pause_if_due
 from mynode.mvcc.decoded import Decoder, Part
 from mynode.mvcc.events import Feed
@@ -27,6 +27,8 @@ class ReadView:
     version: Version
     """The raft index of the last entry applied to it."""
     tree: Tree
+    term: Term = field(default=0, repr=False, compare=False, kw_only=True)
+    """The term of that entry; 0 if it is not known."""
     gaps: Gaps = field(default_factory=Gaps, repr=False, compare=False, kw_only=True)
     lineage: Lineage = field(default_factory=Lineage, repr=False, compare=False, kw_only=True)
     feed: Feed = field(default_factory=Feed, repr=False, compare=False, kw_only=True)

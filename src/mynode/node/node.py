@@ -325,7 +325,7 @@ class Node:
             temporary_files=TemporaryFiles(files.disk, space.check_temporary),
             node_cache=lambda: space.engine.cache,
             refusal=partial(_refusal, self.health, self.raft),
-            ask_witnesses=self._term_checks.ask,
+            term_checks=self._term_checks,
             workers=self.workers,
         )
         return SqlHalf(self._identity, core, self._surroundings, limits)

@@ -14,7 +14,7 @@ from mynode.actors.plumbing.connection import Connection
 from mynode.actors.plumbing.host import NodeHost
 from mynode.actors.plumbing.lock_service import FrontLocks
 from mynode.actors.plumbing.long_waits import LongWaits
-from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.plumbing.newest_view import NewestView
 from mynode.actors.plumbing.open_session import OpenSession, Timeouts
 from mynode.actors.plumbing.ports import NodeIdentity
@@ -42,6 +42,7 @@ from mynode.actors.shared.health import Health
 from mynode.actors.shared.pace import Pacer
 from mynode.actors.shared.releases import PeerReleases
 from mynode.actors.shared.scheduler import Scheduler
+from mynode.actors.shared.term_checks import TermChecks
 from mynode.actors.shared.tracer import Post, Traces
 from mynode.actors.sql_session import StatementRunner
 from mynode.base.cluster_clock import ClusterClock
@@ -50,7 +51,6 @@ from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, SessionId
 from mynode.base.memory_shares import CachePool, MemoryShares
-from mynode.mvcc.view import ReadView
 from mynode.node.caches import caches_of
 from mynode.node.surroundings import Surroundings
 from mynode.relation.counters import NumberSource
@@ -83,7 +83,7 @@ class Core:
         post: sends messages to another node.
         node_cache: returns the cache of the present page file.
         refusal: see `RpcFrontActor`.
-        ask_witnesses: see `TermChecks.ask`. A worker has none.
+        term_checks: a worker has none.
     """
 
     raft: Inbox[RaftMessage]
@@ -107,7 +107,7 @@ class Core:
     node_cache: Callable[[], NodeCache]
     refusal: Callable[[], MyNodeError | None]
     workers: Workers
-    ask_witnesses: Callable[[Reply[ReadView]], bool] = lambda _: False
+    term_checks: TermChecks | None = None
 
 
 class SqlHalf:
@@ -175,7 +175,7 @@ class SqlHalf:
             alarms=self.alarms,
             space=core.reserve,
             workers=core.workers,
-            ask_witnesses=core.ask_witnesses,
+            term_checks=core.term_checks,
         )
         self.client = client = ClusterClient(
             self.identity.node_id,

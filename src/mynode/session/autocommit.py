@@ -63,11 +63,11 @@ from mynode.relation.keys import routines_range, shared_schemas_ranges
 from mynode.session import as_of as old_views
 from mynode.session import group_commit
 from mynode.session.api import StatementRequest
-from mynode.session.effects import OpenFreshView, OpenView
+from mynode.session.effects import SNAPSHOT, OpenFreshView, OpenView
 from mynode.session.runner import Collected, Runner, as_of
 from mynode.session.settings import HISTORY_RETENTION
 from mynode.session.state_changes import changes_of, with_changes
-from mynode.session.steps import SNAPSHOT, Steps, WriteResult, conclusively, encode_result, open_view
+from mynode.session.steps import Steps, WriteResult, conclusively, encode_result, open_view
 from mynode.session.system_settings import alter_retention
 from mynode.sql.engine.engine import ParsedStatement
 from mynode.sql.runtime.result import Notice

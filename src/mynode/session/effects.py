@@ -8,6 +8,8 @@ from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId
 from mynode.session.api import StatementReply
 from mynode.session.batch_messages import Job
+from mynode.transactions.effects import SNAPSHOT as SNAPSHOT
+from mynode.transactions.effects import LeadersView as LeadersView
 from mynode.transactions.effects import Lock as Lock
 from mynode.transactions.effects import OpenFreshView as OpenFreshView
 from mynode.transactions.effects import OpenView as OpenView

@@ -31,7 +31,8 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.session import group_commit
 from mynode.session.api import Completion, Notice, StatementRequest, TransactionStatus
-from mynode.session.effects import Backoff, CopyLimit, Emit, OpenView
+from mynode.session.batch_messages import Lost
+from mynode.session.effects import Backoff, CopyLimit, Emit, LeadersView, OpenView
 from mynode.session.runner import Runner, refuse_as_of
 from mynode.session.settings import Settings
 from mynode.session.state_changes import changes_of, with_changes
@@ -65,7 +66,11 @@ class ExplicitTransactions:
         self._data = runner.data
 
     def run(
-        self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock, view: ReadView | None = None
+        self,
+        request: StatementRequest,
+        parsed: ParsedStatement,
+        block: TransactionBlock,
+        view: ReadView | LeadersView | None = None,
     ) -> Steps[None]:
         """Run a statement in the open transaction. If that needs a fresh view, the view may be given."""
         runner, kind = self._runner, type(parsed.ast)
@@ -73,9 +78,14 @@ class ExplicitTransactions:
             block.check_may_run(parsed)
         if kind is ast.Query:
             refuse_as_of(parsed)
-        if view is None or self._data.advisory.is_granted:
+        leaders_term = 0
+        if isinstance(view, LeadersView):
+            coordinator, leaders_term = runner.opened_on(block, view.view), view.view.term
+        elif view is None or self._data.advisory.is_granted:
             coordinator = yield from runner.opened(block, view, takes_snapshot=kind is not ast.LockTable)
         else:
+            if block.coordinator is not None and block.coordinator.unconfirmed is not None:
+                block.coordinator.confirm(view)
             coordinator = runner.opened_on(block, view if request.draws is None else runner.snapshot(view))
         if block.deferral.is_copying and (done := (yield from self._copy(request, parsed, block, coordinator))):
             yield runner.done(request, WriteResult(done), coordinator.transaction.version)
@@ -86,7 +96,8 @@ class ExplicitTransactions:
             if prepared.is_read_only and not (prepared.reaches_further and block.may_meet_lock(prepared)):
                 return (yield from runner.send_rows(request, runner.first_rows(request, bound, transaction, block.now)))
         try:
-            result = yield from runner.locked(coordinator, partial(runner.collect, request, parsed, block.now))
+            work = partial(runner.collect, request, parsed, block.now)
+            result = yield from runner.locked(coordinator, work, leaders_term)
         except DeadlockError as error:
             raise _of_statement(error, parsed, coordinator) from None
         yield from runner.send_collected(request, coordinator.transaction.version, result)
@@ -145,6 +156,8 @@ class ExplicitTransactions:
                 yield self._runner.done(request, WriteResult(Completion("SAVEPOINT", -1)), request.floor)
             case ast.RollbackTo(name=name):
                 block = self._data.block_for("ROLLBACK TO SAVEPOINT")
+                if block.coordinator is not None:
+                    yield from block.coordinator.wait_until_confirmed()
                 with block.deferral.keeping_descriptors():
                     self._data.rollback_to(block.rollback_to(name))
                 yield self._runner.done(request, WriteResult(Completion("ROLLBACK", -1)), request.floor)
@@ -269,6 +282,7 @@ class ExplicitTransactions:
                 return self._runner.final(request, outcome)
             version = outcome.version
         elif coordinator is not None:
+            yield from coordinator.wait_until_confirmed()
             version = coordinator.transaction.version
         self._data.commit(settings, holding)
         self._continue(block, chains)
@@ -296,6 +310,8 @@ class ExplicitTransactions:
             batched = None
             if stored is ENCODED_COMMIT:  # A batch stores nothing else.
                 batched = yield from group_commit.commit(self._runner, request, block, coordinator, submission)
+            if type(batched) is Lost and coordinator.unconfirmed is not None:  # Only the catalog may have changed.
+                batched = None
             outcome = batched or (yield from self._runner.commit(coordinator, submission, stored))
         except DeadlockError as error:
             raise _of_write(error, coordinator) from None

@@ -116,24 +116,24 @@ def _with_locks(data: SessionData, job: Job, submission: Submission, answer: Bat
 def commit(
     runner: Runner, request: StatementRequest, block: TransactionBlock, coordinator: Coordinator, submission: Submission
 ) -> Steps[Committed | Lost | None]:
-    """Let the batcher commit a transaction that has written. Returns None if the session must propose it.
-
-    Raises the errors of `Coordinator.final`.
-    """
+    """Let the batcher commit a transaction that has written. Returns None if the session must propose it."""
     data, transaction = runner.data, coordinator.transaction
     writes = transaction.writes
     if not _may_join(data, request) or data.discarded or changes_catalog(transaction) or needs_staging(writes):
-        return None
-    if not coordinator.validates_at_most(SHORT_TRANSACTION_READS, SHORT_TRANSACTION_BYTES - writes.size_bytes):
         return None
     if writes.taken_id:
         return None  # Its notes would also count for the rows that later jobs of a batch overwrite.
     if data.backend.listener is not None and any(key[:1] == NOTIFICATIONS for key in writes.values):
         return None  # It must hear itself before its reply, and a batcher can answer before this node applies.
-    final = yield from coordinator.final()
-    reads, statement = final.reads, (submission.session, submission.sequence, submission.floor)
-    read, took = (tuple(reads.keys), tuple(reads.ranges), tuple(reads.present)), runner.now() - block.now
-    job = BatchedCommit(*statement, final.version, *read, final.writes.with_events(), took.total_seconds())
+    newest, room_bytes = data.backend.newest_view(), SHORT_TRANSACTION_BYTES - writes.size_bytes
+    found = None if newest is None else coordinator.reads_for_batch(newest, SHORT_TRANSACTION_READS, room_bytes)
+    if found is None:
+        return None
+    (version, reads), newest = found, None  # The view must not be kept while the job waits.
+    job = BatchedCommit(
+        submission.session, submission.sequence, submission.floor, version, tuple(reads.keys), tuple(reads.ranges),
+        tuple(reads.present), writes.with_events(), (runner.now() - block.now).total_seconds(),
+    )  # fmt: skip
     match (yield from _offer(job, submission)):
         case Settled(version, result, _, has_released):
             data.locks.release_all(is_committed=has_released)

@@ -119,6 +119,13 @@ class Plans:
             return None
         return Bound(plan.prepared, values, general, plan.records)
 
+    def writes_by_key(self, parsed: ParsedStatement, meaning: object) -> bool:
+        """Whether the statement's last plan did. The next one need not."""
+        plan = self._known.get((parsed.text, meaning))
+        if plan is None and parsed.general is not None:
+            plan = self._known.get((parsed.general.text, meaning))
+        return plan is not None and plan.prepared.writes_by_key
+
     def _still_holds(self, plan: Plan, transaction: Transaction) -> bool:
         if plan.catalog != self._engine.committed_catalog(transaction).version:
             return False

@@ -60,6 +60,7 @@ OPENING: Final = b"O"
 NUMBERS: Final = b"N"
 TAKEN_INDEX: Final = "taken index"
 """The fact on the tape of the statement in which a transaction has taken its id."""
+_OF_QUERIES: Final = frozenset((ACCESS_SHARE,))
 _RANDOM_BYTES: Final = 512
 _SEED: Final = "seed"
 _SECRET: Final = "secret"
@@ -269,10 +270,11 @@ class Roaming:
         tape, writes, has_failed = self.tape, transaction.writes, True
         savepoint, self._secrets = writes.savepoints - 1, len(tape.recorded.get(_SECRET, ()))
         self.random.kind, self._written, notes = _SECRET, None, transaction.notes
-        if busy := tape.original(_BUSY):  # Their holders may have gone since, and this transaction may have them now.
-            notes.busy = {*notes.busy, *busy}
-        if free := tape.original(_FREE):  # A worker keeps its job, even if a more urgent one has come.
-            notes.free = set(free)
+        if tape.given:
+            if busy := tape.original(_BUSY):  # Their holders may have gone since, and this transaction may have them.
+                notes.busy = {*notes.busy, *busy}
+            if free := tape.original(_FREE):  # A worker keeps its job, even if a more urgent one has come.
+                notes.free = set(free)
         try:
             result, has_failed = work(transaction), False
         finally:
@@ -365,15 +367,18 @@ class Roaming:
     def trail(self, data: Facts, request: StatementRequest, completion: Completion | None) -> Trail | None:
         """For the final reply; None if the client has nothing to learn."""
         block, tape, trail = data.block, self.tape, None
-        if block is not None:
+        if block is not self._block:
+            trail, self._block = None if block is None else self._begin_transaction(data, block, request), block
+            self._resumed = None if block is None else self._resumed
+        elif block is not None and (
+            not self._has_told_locks or tape.recorded or tape.is_incomplete or data.backend.taken != self._taken
+        ):
             trail = self._of_transaction(data, block, request, completion)
-        elif self._block is not None:
-            self._resumed = None
-        self._block, self._request, self._ordinal, self._taken = block, None, 0, data.backend.taken
+        self._request, self._ordinal, self._taken = None, 0, data.backend.taken
         if tape.recorded or tape.given is not None or tape.is_incomplete:
             tape.clear()
             self._replayed_version = 0
-        if data.last_numbers or self.told_numbers:
+        if (data.last_numbers or self.told_numbers) and [*data.last_numbers.items()] != self.told_numbers:
             trail = self._with_numbers(data, request, trail)
         is_same = data.state is self._state and data.temporary is self._temporary
         if data.cursors.by_name or self._cursors or data.needs_defaults is not self._reloads:
@@ -384,10 +389,9 @@ class Roaming:
 
     def _with_numbers(self, data: Facts, request: StatementRequest, trail: Trail | None) -> Trail | None:
         """A replay passes through older numbers. The client keeps the newest ones, in case that it fails."""
-        is_replay = data.block is not None and (request.draws is not None or request.move is not None)
-        if is_replay or (numbers := list(data.last_numbers.items())) == self.told_numbers:
+        if data.block is not None and (request.draws is not None or request.move is not None):
             return trail
-        self.told_numbers = numbers
+        self.told_numbers = numbers = list(data.last_numbers.items())
         return replace(trail or Trail(), numbers=self.seal.sealed(NUMBERS, self.ticket.session, numbers))
 
     def _begin_transaction(self, data: Facts, block: TransactionBlock, request: StatementRequest) -> Trail:
@@ -407,8 +411,6 @@ class Roaming:
     def _of_transaction(
         self, data: Facts, block: TransactionBlock, request: StatementRequest, completion: Completion | None
     ) -> Trail | None:
-        if block is not self._block:
-            return self._begin_transaction(data, block, request)
         version, coordinator = 0, block.coordinator
         is_pure, self._impure_runs = block.impure_runs == self._impure_runs, block.impure_runs
         if coordinator is not None and not self._locks_anything(data, block):
@@ -427,10 +429,10 @@ class Roaming:
         return Trail(draws) if draws else None
 
     def _locks_anything(self, data: Facts, block: TransactionBlock) -> bool:
-        self._has_locked = self._has_locked or (
-            (block.transaction is not None and bool(block.transaction.writes or block.transaction.writes.taken_id))
-            or any(modes != ACCESS_SHARE and key[:1] != ADVISORY for key, modes in data.locks.held.items())
-        )
+        if not self._has_locked and block.transaction is not None:
+            self._has_locked = bool(block.transaction.writes or block.transaction.writes.taken_id)
+        if not (self._has_locked or _OF_QUERIES.issuperset((held := data.locks.held).values())):
+            self._has_locked = any(modes != ACCESS_SHARE and key[:1] != ADVISORY for key, modes in held.items())
         return self._has_locked
 
     def _has_only_read(self, data: Facts, completion: Completion | None) -> bool:

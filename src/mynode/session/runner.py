@@ -22,7 +22,7 @@ from msgspec.structs import replace as changed
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import SessionId, Version
+from mynode.base.ids import SessionId, Term, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_STORED_RESULT_BYTES, ROWS_PER_BATCH, SHORT_ROWS_BYTES
 from mynode.base.pausing import TooLongError, in_place, without_waits
@@ -67,13 +67,12 @@ from mynode.session.attempts import NeedsSessionError, settings_for_attempts
 from mynode.session.backends import LOCKS_LOST
 from mynode.session.cursors import query_of
 from mynode.session.data import SessionData
-from mynode.session.effects import Emit, OpenFreshView
+from mynode.session.effects import SNAPSHOT, Emit, OpenFreshView
 from mynode.session.plans import Bound, KnownPlans, Plans
 from mynode.session.settings import DATABASE, shown_columns
 from mynode.session.state import SessionState
 from mynode.session.state_changes import split_changes
 from mynode.session.steps import (
-    SNAPSHOT,
     Steps,
     WriteResult,
     decode_result,
@@ -245,7 +244,9 @@ class Runner:
         """The block's coordinator, with the view that its level gives to the next statement."""
         snapshot = None
         if block.needs_snapshot:
-            snapshot = self.snapshot(fresh or (yield from open_view(SNAPSHOT)))
+            snapshot = self.snapshot(fresh := fresh or (yield from open_view(SNAPSHOT)))
+            if block.coordinator is not None:
+                block.coordinator.confirm(fresh)
         elif not self.knows_rights:
             yield from open_view(SNAPSHOT)
         if snapshot is None and block.transaction is not None and not block.holds_view:
@@ -416,7 +417,7 @@ class Runner:
         if stopped := (yield from self.locked(coordinator, stop)):
             restarts.rely_on(stopped, coordinator, (yield from open_view(OpenFreshView())))
 
-    def locked[T](self, coordinator: Coordinator, work: Callable[[Transaction], T]) -> Steps[T]:
+    def locked[T](self, coordinator: Coordinator, work: Callable[[Transaction], T], leaders_term: Term = 0) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
         numbers, mark = data.last_numbers, data.mark()
@@ -435,7 +436,8 @@ class Runner:
                 data.set_variables()
             return work(transaction) if roaming is None else roaming.watched(work, transaction, data.block)
 
-        return coordinator.run(run) if roaming is None else roaming.checked(coordinator.run(run))
+        steps = coordinator.run(run, leaders_term)
+        return steps if roaming is None else roaming.checked(steps)
 
     def for_past(self, past: ReadView, newest: ReadView) -> Runner:
         """The runner for a query of the past. Privileges and policies hold both as they were and as they are."""
@@ -784,7 +786,7 @@ class Runner:
             self.data.tracing.mark(Point.PLANNED)
         if bound.records is None:
             return bound.prepared.run(context)
-        if context.transaction.record_reads:
+        if context.transaction.records_searches:  # The weaker levels guard the definitions of the locked tables.
             context.transaction.rely_on(bound.records)
         return bound.prepared.run_again(context)
 

@@ -35,14 +35,14 @@ from mynode.session.api import Completion, Portal, StatementRequest, Transaction
 from mynode.session.arrival import arrive
 from mynode.session.autocommit import Autocommit
 from mynode.session.data import SessionRegistry
-from mynode.session.effects import Limit
+from mynode.session.effects import SNAPSHOT, Limit, OpenFreshView
 from mynode.session.explicit import ExplicitTransactions
 from mynode.session.plans import CHANGES, Plans
 from mynode.session.roaming import Roaming
 from mynode.session.runner import Runner, as_of
 from mynode.session.settings import DATABASE
 from mynode.session.state_control import StateControl
-from mynode.session.steps import SNAPSHOT, Steps, WriteResult, open_view
+from mynode.session.steps import Steps, WriteResult, open_view
 from mynode.session.tickets import Ticket
 from mynode.session.tracing import COLUMNS, Point, Trace, collect
 from mynode.session.transaction_block import TransactionBlock
@@ -50,10 +50,12 @@ from mynode.session.vacuum import SKIPPED, checked_vacuum
 from mynode.sql.engine.engine import ParsedStatement, SqlEngine
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parsed import may_create_temporary
+from mynode.transactions.coordinator import Level
 lazy from mynode.session.cursor_control import CursorControl
 
 _OF_ROWS: Final = frozenset((ast.Query, *CHANGES))
 _CREATE_NOTHING: Final = _OF_ROWS | {ast.Begin, ast.Commit}
+_SNAPSHOT_OR_LEADERS: Final = OpenFreshView(since_arrival=True, takes_leaders_view=True)
 _FAILED: Final = TransactionStatus.FAILED
 
 
@@ -256,8 +258,10 @@ class Session:
                 yield from self._run(request, parsed)
             elif block is None:
                 yield from self._autocommit.read(request, parsed, (yield SNAPSHOT))
-            else:
+            elif parsed.is_read_only or not self._needs_no_round(request, parsed, block):
                 yield from self._explicit.run(request, parsed, block, (yield SNAPSHOT))
+            else:
+                yield from self._explicit.run(request, parsed, block, (yield _SNAPSHOT_OR_LEADERS))
         except BaseException as error:
             block = data.block
             if block is not None:
@@ -278,6 +282,14 @@ class Session:
                 request.is_retry or not was_in_block
             )  # In a block, only the question about a COMMIT is a retry.
             yield runner.error(request, error, retryable=error.retryable and may_repeat)
+
+    def _needs_no_round(self, request: StatementRequest, parsed: ParsedStatement, block: TransactionBlock) -> bool:
+        """Whether the write may begin on the leader's own view; see `transactions.unconfirmed`."""
+        data, runner = self.data, self._runner
+        if request.more or request.draws is not None or data.advisory.is_used or block.deferral.is_copying:
+            return False
+        is_by_key = self._plans.writes_by_key(parsed, data.meaning())
+        return is_by_key and runner.level_of(block.isolation) is Level.READ_COMMITTED and runner.knows_rights
 
     def _parse(self, request: StatementRequest) -> Steps[ParsedStatement | None]:
         """The statement to run. None if the request only moves the session or asks for a description, and is done."""

@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections.abc import Generator
 from dataclasses import astuple
 from functools import lru_cache
-from typing import Final
 
 import msgpack
 
@@ -20,16 +19,13 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.relation.records import decode_record, encode_record
 from mynode.session.api import ColumnInfo, Completion, Notice, Row
-from mynode.session.effects import Answer, OpenFreshView, OpenView, SessionEffect
+from mynode.session.effects import Answer, OpenView, SessionEffect
 from mynode.transactions.coordinator import Submission
 from mynode.transactions.effects import open_view as open_view
 from mynode.transactions.effects import propose_command as propose_command
 from mynode.values.packing import pack
 
 type Steps[T] = Generator[SessionEffect, Answer, T]
-
-SNAPSHOT: Final = OpenFreshView(since_arrival=True)
-"""Asks for the view on which a statement begins."""
 
 
 class WriteResult(Frozen):

@@ -21,7 +21,7 @@ from typing import Any, Final
 import msgspec
 
 from mynode.base.errors import NotProvenError
-from mynode.base.frozen import Frozen, without_last_defaults
+from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, SessionId, Version
 from mynode.relation.notifications import Channel
 from mynode.relation.roles import SUPERUSER, Roles
@@ -128,12 +128,6 @@ def has_temporary_schema(sealed: bytes) -> bool:
     return committed.get("temporary") is not None
 
 
-def _shortest(content: object) -> object:
-    if not isinstance(content, (Ticket, Transactional, Opening)):
-        return content
-    return [_shortest(each) if type(each) is Transactional else each for each in without_last_defaults(content)]
-
-
 class Seal:
     """Seals and unseals with one key."""
 
@@ -153,7 +147,7 @@ class Seal:
 
     def sealed(self, purpose: bytes, session: SessionId, content: object) -> bytes:
         """The content in the form that a client keeps. `purpose` is one byte, or a result of `digest`."""
-        data = _encode(_shortest(content))
+        data = _encode(content)
         return data + self.digest(b"%c" % len(purpose), purpose, session, data)
 
     def unsealed[T](self, purpose: bytes, session: SessionId, sealed: bytes, form: type[T]) -> T:

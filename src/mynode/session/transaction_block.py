@@ -160,10 +160,10 @@ class TransactionBlock:
         """
         coordinator = self.coordinator
         self.impure_runs += not prepared.is_pure
-        if not prepared.is_read_only or coordinator is None:
+        if coordinator is None:
             return None
-        coordinator.has_queried(prepared.table_ids)
-        return coordinator.locked_among(prepared.uses)
+        coordinator.is_by_key = prepared.writes_by_key
+        return coordinator.note_query(prepared.table_keys, prepared.uses) if prepared.is_read_only else None
 
     def may_meet_lock(self, prepared: PreparedStatement) -> bool:
         """Whether only its run can show if a query must wait for LOCK TABLE. It then needs `Coordinator.run`."""

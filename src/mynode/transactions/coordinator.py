@@ -16,6 +16,8 @@ And a run gets its locks so far before a side effect that it could not undo (`mv
 | SERIALIZABLE, raised   | one                            | never                      | every read          |
 | SERIALIZABLE, lenient  | one                            | if no earlier read changed | every read          |
 
+A write by key may leave the proof that its view was fresh to a later statement; see `unconfirmed`.
+
 At every level, changes of the schema have a guard of their own (`schema_locks`). A statement that must move but may
 not fails with 40001.
 
@@ -30,7 +32,7 @@ result, because the statement keeps its snapshot for everything but those rows (
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Set
+from collections.abc import Callable, Iterable, KeysView, Mapping, Set
 from dataclasses import replace
 from enum import Enum
 from functools import partial
@@ -42,7 +44,7 @@ from typing import Any, Final
 from msgspec import Struct
 
 from mynode.base.errors import ScatteredWritesError
-from mynode.base.ids import LogIndex, SessionId, Version
+from mynode.base.ids import LogIndex, SessionId, Term, Version
 from mynode.base.limits import (
     MAX_READ_SET_BYTES,
     MAX_READ_SET_ITEMS,
@@ -73,16 +75,17 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.catalog import Catalog
 from mynode.relation.databases import was_dropped
-from mynode.relation.keys import CATALOG_END, row_prefix
+from mynode.relation.keys import CATALOG_END
 from mynode.transactions import lock_order
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import OpenFreshView, OpenView, Steps, offer, open_view
+from mynode.transactions.effects import SNAPSHOT, OpenFreshView, OpenView, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
-from mynode.transactions.guards import Guard, all_hold, fit
+from mynode.transactions.guards import Guard, all_hold, fit, merged
 from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.schema_locks import SchemaGuard
+from mynode.transactions.unconfirmed import Unconfirmed
 lazy from mynode.transactions import loads
 lazy from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 lazy from mynode.transactions.routine_locks import LocksFirst, RoutineLocks
@@ -131,6 +134,7 @@ class _Runs(Struct):
         savepoint, mark: where the statement began, in the write set and in `HeldLocks`.
         is_first_write: whether its transaction had written nothing before.
         side_effects: those of its runs, and what sequences have told them.
+        leaders_term: the term of its first view, as long as nothing has shown that this view was fresh; otherwise 0.
         busy: the rows that others were found to hold, for NOWAIT and SKIP LOCKED, as of the version `busy_since`.
         count, restarts: how many runs there were, and how many of them found their rows changed.
         recheck: what the next run keeps of the first snapshot.
@@ -142,6 +146,7 @@ class _Runs(Struct):
     mark: int
     is_first_write: bool
     side_effects: SideEffects
+    leaders_term: Term
     busy: set[bytes] = set()
     busy_since: Version = 0
     count: int = 0
@@ -206,6 +211,8 @@ class Coordinator:
         may_move: false while open cursors read the view of a SERIALIZABLE transaction.
         skips_locks: whether small plain writes leave their locks to the gate. Only at SERIALIZABLE.
         is_explicit: whether it began with BEGIN. Otherwise a statement that only reads waits for no LOCK TABLE.
+        is_by_key: whether the plan of the running statement `writes_by_key`.
+        unconfirmed: its writes whose counts are not confirmed yet.
         side_effects: outside a transaction block, those of the earlier attempts at its only statement.
 
     Invariant: a statement that raises leaves no writes and no locks behind.
@@ -222,6 +229,7 @@ class Coordinator:
         "_room",
         "_schema",
         "_unlocked",
+        "is_by_key",
         "is_explicit",
         "keeps_view",
         "level",
@@ -230,6 +238,7 @@ class Coordinator:
         "side_effects",
         "skips_locks",
         "transaction",
+        "unconfirmed",
     )
 
     def __init__(
@@ -245,7 +254,8 @@ class Coordinator:
         self.locks = locks
         self._advisory = advisory
         self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
-        self.is_explicit = False
+        self.is_explicit = self.is_by_key = False
+        self.unconfirmed: Unconfirmed | None = None
         self.side_effects: SideEffects | None = None
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
@@ -288,6 +298,17 @@ class Coordinator:
         self._schema = schema
         return True
 
+    def confirm(self, fresh: ReadView) -> None:
+        """Confirm the counts so far. If that is impossible, this and all later calls raise an error 40001."""
+        if self.unconfirmed is not None and not self.unconfirmed.is_confirmed_by(fresh):
+            raise serialization_failure(self.level, "a concurrent update under another leader")
+        self.unconfirmed = None
+
+    def wait_until_confirmed(self) -> Steps[None]:
+        """`confirm`, with a fresh view if that is needed."""
+        if self.unconfirmed is not None:
+            self.confirm((yield from open_view(SNAPSHOT)))
+
     def let_go_of_view(self) -> None:
         """See `Transaction.let_go_of_view`."""
         self.transaction.let_go_of_view()
@@ -312,8 +333,10 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run[T](self, work: Callable[[Transaction], T]) -> Steps[T]:
+    def run[T](self, work: Callable[[Transaction], T], leaders_term: Term = 0) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
+
+        `leaders_term` is given if the view is not known to be fresh; see `unconfirmed`.
 
         Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
         """
@@ -322,7 +345,7 @@ class Coordinator:
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            runs = _Runs(savepoint, mark, not writes, self.side_effects or SideEffects())
+            runs = _Runs(savepoint, mark, not writes, self.side_effects or SideEffects(), leaders_term)
             result = yield from self._run_until_valid(work, runs)
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
@@ -347,6 +370,9 @@ class Coordinator:
             except _Stopped as stopped:
                 self._undo(runs)
                 yield from self._after_stop(work, stopped, runs)
+                continue
+            must_confirm = runs.leaders_term and (run.has_failed or not run.written or not self.is_by_key)
+            if must_confirm and not (yield from self._has_had_fresh_view(runs)):
                 continue
             if run.is_plain and not self._gains_from_locks(run):
                 return self._without_locks(run, runs, run.written)
@@ -379,6 +405,18 @@ class Coordinator:
                 runs.is_eager, runs.newest = False, None
             else:
                 return self._without_locks(run, runs, {} if needs.large else run.written)
+
+    def _has_had_fresh_view(self, runs: _Runs) -> Steps[bool]:
+        """Wait for a fresh view. After an election, undo the run and move to that view."""
+        term, runs.leaders_term = runs.leaders_term, 0
+        self.confirm(fresh := (yield from open_view(SNAPSHOT)))
+        if fresh.term != term:
+            self._undo(runs)
+            self._in_same_database(fresh)
+            runs.recheck = runs.newest = None
+            if not self.move_to(fresh):
+                raise serialization_failure(self.level)
+        return fresh.term == term
 
     def _lock_first(self, locks: Locks, runs: _Runs) -> Steps[None]:
         """Get locks before the run that needs them. If the view cannot move to their grant, that run is validated."""
@@ -421,11 +459,10 @@ class Coordinator:
         while True:
             statement = self._begin_run(runs)
             notes = statement.notes
-            catch_up = partial(self._catch_up, runs)
-            routines = RoutineLocks(
-                self.locks, self._needs_of_part, self._committed_catalog, catch_up, is_eager=runs.is_eager
-            )
-            notes.scopes, routines.side_effects = routines, runs.side_effects
+            notes.scopes = routines = RoutineLocks(
+                self.locks, self._needs_of_part, self._committed_catalog, partial(self._catch_up, runs),
+                self.locks.timeout_ms, runs.side_effects, runs.is_eager, runs.is_eager, runs.is_eager, runs.is_eager,
+            )  # fmt: skip
             runs.side_effects.begin_run()
             answer = _answer(work, statement)
             routines.finish(answer)
@@ -487,10 +524,13 @@ class Coordinator:
         was_reader = runs.is_first_write and run.written  # Until now it could commit whatever had changed.
         if self.keeps_view and was_reader and granted is not None and not self._reads_hold(granted):
             raise self.explained(serialization_failure(self.level, _DEPENDENCIES), granted)
+        if runs.leaders_term:
+            self.unconfirmed = self.unconfirmed or Unconfirmed.since(run.statement, runs.leaders_term)
+            self.unconfirmed.guards.append(kept.guard)
         if runs.count > 1 or routines.has_undone:  # Otherwise the work may have announced the tables of queries.
             needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
             locks.release_surplus(runs.mark, needed, in_modes=routines.is_scoped)
-        if self.is_explicit and not self.is_lenient:  # As for a query; see `has_queried`.
+        if self.is_explicit and not self.is_lenient:  # As for a query; see `note_query`.
             locks.announce(map(_table_of_use, run.statement.notes.uses))
         return result
 
@@ -499,10 +539,15 @@ class Coordinator:
         catalog, locked = self._committed_catalog(part), self._locked_for(part)
         return needs_of(part, written, catalog, {}, large=self._large, room=room, locked=locked)
 
-    def has_queried(self, table_ids: Iterable[int]) -> None:
-        """A query reads these tables. Whoever wants ACCESS EXCLUSIVE on them must wait for this transaction."""
-        if not self.is_lenient:
-            self.locks.announce(map(row_prefix, table_ids))
+    def note_query(self, tables: KeysView[bytes], uses: Iterable[tuple[bytes, Modes]]) -> Locks | None:
+        """A query reads these tables. Whoever wants ACCESS EXCLUSIVE on them must wait for this transaction.
+
+        Returns the locks for which the query must wait first; see `locked_among`.
+        """
+        locks = self.locks
+        if not (tables <= locks.held.keys() or self.is_lenient):
+            locks.announce(tables)
+        return self.locked_among(uses) if locks.node.locked_tables else None
 
     def locked_among(self, uses: Iterable[tuple[bytes, Modes]]) -> Locks:
         """The locks for which a query of these tables must ask, because of LOCK TABLE. See `LockNotes.uses`."""
@@ -706,11 +751,6 @@ class Coordinator:
         else:
             self._guards.append(Guard(view.version, ReadSet({key: None})))
 
-    @property
-    def needs_fences(self) -> bool:
-        """Whether the entry cannot name its guards exactly, so that harmless writes of others would make it fail."""
-        return not fit(self._all_guards(), MAX_READ_SET_ITEMS, MAX_READ_SET_BYTES)
-
     def _all_guards(self) -> list[Guard]:
         return self._guards if self._loads is None else [*self._guards, self._loads]
 
@@ -724,12 +764,23 @@ class Coordinator:
         newest.database = self.transaction.database
         loads.check_duplicates(guards, self.transaction.writes, view, self._committed_catalog(newest))
 
-    def validates_at_most(self, items: int, size_bytes: int) -> bool:
-        """Whether the commit needs no fences, and validates at most this many keys and ranges of this total size."""
-        guards = self._all_guards()
+    def reads_for_batch(self, newest: ReadView, items: int, size_bytes: int) -> tuple[Version, ReadSet] | None:
+        """The version and the reads with which a batch can commit the transaction, and so `confirm` its counts.
+
+        None if that needs fences, or more keys and ranges than these bounds, or if `final` may raise an error.
+        """
+        own, guards = self.transaction, self._guards
+        if self._schema is not None or self._loads is not None or newest.version < own.version:
+            return None
         if self.level is Level.SERIALIZABLE:
-            guards = [*guards, Guard(self.transaction.version, self.transaction.reads)]
-        return len(guards) <= items and fit(guards, items, size_bytes)
+            guards = [*guards, Guard(own.version, own.reads)]
+        elif self.unconfirmed is not None:
+            guards = [*guards, self.unconfirmed.catalog]
+        if len(guards) > items or not fit(guards, items, size_bytes):
+            return None
+        if not self._guards:
+            return own.version, own.reads
+        return (newest.version, merged(guards)) if all_hold(guards, newest) else None
 
     def final(self) -> Steps[Transaction]:
         """The transaction as it is proposed: with one version and one read set.
@@ -744,7 +795,7 @@ class Coordinator:
             writes, guards = self.transaction.writes, self._all_guards()
             schema = self._schema if self._schema is not None and self._schema.locks(writes) else None
             fenced = [] if schema is None else [CATALOG]
-            if self.needs_fences:
+            if not fit(guards, MAX_READ_SET_ITEMS, MAX_READ_SET_BYTES):  # Harmless writes of others would conflict.
                 ranges = (predicate.low for guard in guards for predicate in guard.predicates)
                 rows = (key for guard in guards for key in guard.reads.starts() if key[:1] != CATALOG)
                 fenced += chain(writes.values, writes.tables() if writes.spill else (), ranges, rows)
@@ -762,10 +813,7 @@ class Coordinator:
             if not all_hold(guards, view):
                 yield from self.check_duplicates()
                 raise self.explained(serialization_failure(self.level), view, *guards)
-            for guard in guards:
-                final.reads.add_all(guard.reads)
-                for predicate in guard.predicates:
-                    final.reads.add_range(predicate.low, predicate.high)
+            final.reads.add_all(merged(guards))
             self._final = final
         return self._final
 
@@ -790,6 +838,7 @@ class Coordinator:
     ) -> Steps[Outcome | TurnedAway]:
         writes = self.transaction.writes
         staged: Staged | Outcome | None = None
+        yield from self.wait_until_confirmed()
         yield from self.locks.finish_loads()
         if writes.taken_id:
             row_versions.note_id(writes)

@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Generator
-from typing import TypeAlias
+from typing import Final, TypeAlias
 
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, ProposalId, Version
@@ -25,9 +25,21 @@ class OpenFreshView(Frozen):
     """Asks for a view with every write that any node has acknowledged so far (read index). Result: a `ReadView`.
 
     If `since_arrival`, it is enough that the view has what was acknowledged before the statement reached this node.
+    If it `takes_leaders_view`, the result may be a `LeadersView` instead.
     """
 
     since_arrival: bool = False
+    takes_leaders_view: bool = False
+
+
+SNAPSHOT: Final = OpenFreshView(since_arrival=True)
+"""Asks for the view on which a statement begins."""
+
+
+class LeadersView(Frozen):
+    """A view that is fresh unless this node has been replaced as the leader; see `unconfirmed`."""
+
+    view: ReadView
 
 
 class Lock(Frozen):

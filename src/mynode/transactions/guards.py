@@ -31,13 +31,9 @@ class Guard(Frozen):
         """Whether a newer view gives the same answers. False if that is not known, since the history is gone."""
         if view.version == self.version or not (self.reads or self.predicates):
             return True
-        if self.version < watermark(view):
+        if self.version < watermark(view) or self.changed_key(view) is not None:
             return False
-        for part in self.reads.in_parts():
-            pause_if_due()
-            if conflict(view.tree, self.version, part) is not None:
-                return False
-        return not any(any(self._changes(view, predicate)) for predicate in self.predicates)
+        return not (self.predicates and any(any(self._changes(view, predicate)) for predicate in self.predicates))
 
     def changed_key(self, view: ReadView) -> bytes | None:
         """A key, or the start of a range, that explains why the guard does not hold; None if none is found."""
@@ -82,6 +78,16 @@ def fit(guards: Iterable[Guard], items: int, size_bytes: int) -> bool:
     return items >= 0 and size_bytes >= 0
 
 
+def merged(guards: Iterable[Guard]) -> ReadSet:
+    """One read set that covers these guards."""
+    reads = ReadSet()
+    for guard in guards:
+        reads.add_all(guard.reads)
+        for predicate in guard.predicates:
+            reads.add_range(predicate.low, predicate.high)
+    return reads
+
+
 def all_hold(guards: Sequence[Guard], view: ReadView) -> bool:
     """Whether each guard holds. A changed row is decoded once, however many statements have searched for its like."""
     searches: dict[object, tuple[bytes, bytes, Callable[[bytes], object], dict[object, Version]]] = {}
@@ -96,9 +102,9 @@ def all_hold(guards: Sequence[Guard], view: ReadView) -> bool:
                     since[values] = min(guard.version, since.get(values, guard.version))
             else:
                 others.append(each)
-        if not Guard(guard.version, guard.reads, others).holds(view):
+        if not (Guard(guard.version, guard.reads, others) if guard.predicates else guard).holds(view):
             return False
-    return all(_none_is_newer(view, *search) for search in searches.values() if search[-1])
+    return not searches or all(_none_is_newer(view, *search) for search in searches.values() if search[-1])
 
 
 def _none_is_newer(

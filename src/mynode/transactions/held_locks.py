@@ -22,6 +22,7 @@ from mynode.mvcc.locks import (
     CHANGING,
     FOR_NO_KEY_UPDATE,
     FOR_UPDATE,
+    HELD,
     NOT_HELD,
     NOWAIT,
     SESSION_MODES,
@@ -147,9 +148,8 @@ class HeldLocks:
         held, missing = self.held, wanted
         if not held.keys().isdisjoint(wanted):
             missing = wanted if again else self._missing(wanted)
-            if missing and self._only_change(
-                missing
-            ):  # Only a removed key changes the answers of those who would wait.
+            if missing and self._only_change(missing):
+                # Only a removed key changes the answers of those who would wait.
                 is_urgent = any(modes & FOR_UPDATE for modes in missing.values())
                 self._announce(dict.fromkeys(missing, CHANGING), is_urgent=is_urgent)
                 return None
@@ -260,7 +260,7 @@ class HeldLocks:
                 held, undo = self.held, self._undo
                 for key, modes in part.items():
                     undo.append((key, before := held.get(key, 0)))
-                    held[key] = before | modes & ~NOT_HELD
+                    held[key] = before | modes & HELD
                     asked |= modes
                     if modes & NOT_HELD == NOWAIT and len(key) > TABLE_BYTES:
                         self._claim(key)
@@ -306,7 +306,7 @@ class HeldLocks:
         before = dict(reversed(self._undo[mark:]))
         surplus = {key: modes for key, modes in before.items() if key not in needed and key[:1] not in _KEPT}
         for key in before.keys() & needed.keys() if in_modes else ():
-            held, kept = self.held.get(key, 0), before[key] | needed[key] & ~NOT_HELD
+            held, kept = self.held.get(key, 0), before[key] | needed[key] & HELD
             if held != kept and held & kept == kept:
                 surplus[key] = kept
         if surplus:

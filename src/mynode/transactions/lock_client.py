@@ -13,7 +13,7 @@ from msgspec import Struct
 from mynode.base.ids import Term
 from mynode.base.limits import MAX_DECLARED_BYTES
 from mynode.mvcc.keyspace import ADVISORY, TABLE_BYTES
-from mynode.mvcc.locks import NOT_HELD, SESSION_MODES, Locks
+from mynode.mvcc.locks import HELD, SESSION_MODES, Locks
 from mynode.transactions.held_locks import NodeLocks
 from mynode.transactions.lock_messages import (
     Acquire,
@@ -49,7 +49,7 @@ class _Session(Struct):
                 self.held, self.advisory = {}, set()
             held = self.held
             for key, modes in self.request.locks.items():
-                if modes := modes & ~NOT_HELD:
+                if modes := modes & HELD:
                     held[key] = held.get(key, 0) | modes
                 if key >= ADVISORY and key[:1] == ADVISORY:  # The first test is faster, and rules out rows.
                     self.advisory.add(key)
@@ -132,7 +132,7 @@ class LockClient:
         """The leader, which is this node, has granted locks on rows and tables without a request."""
         held = self._session_of(holder).held
         for key, modes in locks.items():
-            if modes := modes & ~NOT_HELD:
+            if modes := modes & HELD:
                 held[key] = held.get(key, 0) | modes
 
     @property

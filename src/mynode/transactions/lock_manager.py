@@ -277,7 +277,7 @@ class LockManager:
         """
         if max(locks) >= COUNTERS or max(locks.values()) >= BY_NAME:
             return False
-        if self._admitted or self._probes or self._is_recovering or self._has_moved_since(holder):
+        if self._admitted or self._probes or self._is_recovering or (self._moves and self._has_moved_since(holder)):
             return False
         self._unapplied.applied(applied)
         if self._unapplied.index_for(locks) > applied:
@@ -288,9 +288,13 @@ class LockManager:
         match operation:
             case Release():
                 self._reduce(node, client, operation)
+            case Announce() if not (self._moves and self._has_moved_since(operation.holder)):
+                self.table.take_if_free(self._owner(node, client, operation.holder), operation.locks)
             case Adopt():
                 self._adopt(node, client, operation)
-            case Acquire(holder) | Hold(holder) | Announce(holder) if self._moves and self._has_moved_since(holder):
+            case Announce(holder):
+                self._left.append((client, self._moves[holder.session]))
+            case Acquire(holder) | Hold(holder) if self._moves and self._has_moved_since(holder):
                 self._left.append((client, self._moves[holder.session]))
             case Acquire(holder, _, locks) if self._undeclared and any(key[:1] == ADVISORY for key in locks):
                 self._postponed[node, holder.pid] = node, client, operation
@@ -308,8 +312,6 @@ class LockManager:
                 self.table.hold(owner := self._owner(node, client, holder), locks)
                 self._probes.note(owner, locks)
                 self._doubt([owner], self._unapplied.last_index)
-            case Announce(holder, locks):
-                self.table.take_if_free(self._owner(node, client, holder), locks)
             case _:
                 assert_never(operation)
 

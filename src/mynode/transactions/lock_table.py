@@ -33,6 +33,7 @@ from mynode.mvcc.locks import (
     EXCLUSIVE_ROW_MODES,
     FOR_KEY_SHARE,
     FOR_SHARE,
+    HELD,
     NOT_HELD,
     NOWAIT,
     SESSION_MODES,
@@ -135,7 +136,8 @@ class LockTable:
         for key, modes in locks.items():
             if (key in queues or CONFLICTS[modes] & held.get(key, 0)) and self._is_taken(owner, key, modes):
                 return False
-        self.hold(owner, locks)
+        for key, modes in locks.items():
+            self._take(owner, key, modes)
         return True
 
     def take_if_free(self, owner: Owner, locks: Locks) -> None:
@@ -238,12 +240,12 @@ class LockTable:
         while steps:
             key, modes = steps[0]
             if key not in held and key not in queues:
-                if modes := modes & ~NOT_HELD:
+                if modes := modes & HELD:
                     owner.held[key] = held[key] = modes
                     self._holders[key] = alone = alone if alone[owner] == modes else {owner: modes}
                 steps.popleft()
                 continue
-            if (key in queues or CONFLICTS[modes] & held.get(key, 0)) and self._is_taken(owner, key, modes):
+            if self._is_taken(owner, key, modes):
                 if self._overtakes(owner, key, modes):
                     continue
                 if modes & NOWAIT:
@@ -257,6 +259,8 @@ class LockTable:
         self.granted.append((owner, request))
 
     def _is_taken(self, owner: Owner, key: bytes, modes: Modes) -> bool:
+        if not (key in self._queues or CONFLICTS[modes] & self._modes.get(key, 0)):
+            return False
         if covers(owner.held.get(key, 0), modes):
             return False
         return self._must_wait(owner, key, modes, self._queues.get(key, [])[: self._place(owner, key)])
@@ -293,17 +297,16 @@ class LockTable:
                     yield other
 
     def _take(self, owner: Owner, key: bytes, modes: Modes) -> None:
-        if not modes & ~NOT_HELD:
+        if not (modes := modes & HELD):
             return
-        held = owner.held[key] = owner.held.get(key, 0) | modes & ~NOT_HELD
-        holders = self._holders.get(key)
-        if holders is None:
-            self._holders[key], self._modes[key] = {owner: held}, held
-        else:
-            if len(holders) == 1:
-                holders = self._holders[key] = holders.copy()
-            holders[owner] = held
-            self._modes[key] |= held
+        if key not in self._holders:
+            self._holders[key] = {owner: modes}
+            self._modes[key] = owner.held[key] = modes
+            return
+        if len(holders := self._holders[key]) == 1:
+            holders = self._holders[key] = holders.copy()
+        holders[owner] = owner.held[key] = owner.held.get(key, 0) | modes
+        self._modes[key] |= modes
 
     def _busy_keys(self, owner: Owner, key: bytes, modes: Modes) -> list[bytes]:
         """The key, and the other taken rows of its table, which SKIP LOCKED would otherwise try one by one."""

@@ -76,7 +76,6 @@ from mynode.mvcc.locks import (
     Locks,
     Modes,
     Predicate,
-    covers,
 )
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
@@ -102,6 +101,7 @@ from mynode.transactions.schema_locks import schema_locks_of
 _TablesByLock: TypeAlias = Mapping[bytes, tuple[Table, ...]]
 _DELETED: Final = FOR_UPDATE | CHANGING
 _WRITTEN: Final = FOR_NO_KEY_UPDATE | CHANGING
+_ALONE: Final = EXCLUSIVE | ACCESS_EXCLUSIVE
 _OF_SUBSCRIPTIONS: Final = SUBSCRIPTIONS, SUBSCRIBED
 _WITH_ROW_LOCKS: Final = ACCESS_SHARE | ROW_SHARE | ROW_EXCLUSIVE | CHANGING
 
@@ -195,8 +195,9 @@ def needs_of(
     notes = statement.notes
     found = _Derivation(statement, committed, shared_tables(committed), notes.wanted.copy(), notes.whole.copy(), large)
 
-    found.add_writes(written)
-    if not statement.records_searches:
+    if written:
+        found.add_writes(written)
+    if not statement.records_searches and (notes.predicates or statement.reads):
         found.add_checks()
     found.add_used_tables(locked)
     on_schema = found.add_schema_changes() if found.records else {}
@@ -205,15 +206,15 @@ def needs_of(
     if loaded or found.whole or is_load or len(found.rows) > room:
         found.fit_into(max(room, 0), loaded, is_load=is_load)
 
-    predicates = found.guard_checks()
-    keys = found.guard_rows(escalates=escalates)
+    predicates = notes.predicates if found.checks is None else found.guard_checks(found.checks)
+    keys = found.guard_rows(escalates=escalates) if found.rows else []
     count = len(found.reads) + len(predicates) + found.spared
     if found.large:
         found.take_large_tables()
     definitions = found.guard_definitions(held)
 
     locks = found.tables | on_schema
-    other_order = found.add_in_order(locks, keys, len(written))
+    other_order = found.add_in_order(locks, keys, len(written)) if keys else []
     return Needs(
         locks,
         other_order,
@@ -238,7 +239,7 @@ class _Derivation(Struct):
         whole: see `LockNotes`.
         large, loaded, unlocked, reads_locked: see `Needs`.
         records: the catalog records that it has written.
-        checks: below SERIALIZABLE, its reads that are not searches.
+        checks: below SERIALIZABLE, its reads that are not searches, if it has any.
         reads: the keys and ranges of its guard.
         exclusive: the tables that nobody else can write, so that their rows need no locks.
         spared: how many new keys of a COPY are left to validation. They count, so that the read set stays bounded.
@@ -324,7 +325,7 @@ class _Derivation(Struct):
         inserted = set() if self.records else _only_inserted(self.statement, rows, self.tables, known, room)
         inserted -= self.large
         validated: Set[bytes] = frozenset()
-        if self.checks is None:  # No table is loaded, since the read set has the new keys.
+        if self.statement.records_searches:  # No table is loaded, since the read set has the new keys.
             inserted, validated = set(), inserted if is_load else validated
         counts = Counter(filter(known.__contains__, map(table_of, with_pauses(rows))))
         grown = self.large | self.whole.keys() | (inserted if is_load else loaded & inserted)
@@ -339,14 +340,12 @@ class _Derivation(Struct):
 
     # --- the guard ----------------------------------------------------------------------------------------------------
 
-    def guard_checks(self) -> list[Predicate]:
+    def guard_checks(self, checks: ReadSet) -> list[Predicate]:
         """Guard its checks of rows and index entries. Returns the predicates of the guard.
 
         The records of subscriptions are guarded too, since they decide which worker may commit.
         """
-        checks, predicates, reads = self.checks, self.statement.notes.predicates, self.reads
-        if checks is None:
-            return predicates
+        predicates, reads = self.statement.notes.predicates, self.reads
         for key in checks.keys:
             if self._is_guarded(key):
                 reads.add_key(key)
@@ -424,7 +423,7 @@ class _Derivation(Struct):
             else:
                 until_granted.add_key(record)
                 reads.add_range(*notes_within(index_prefix_of_table(definition.id)))
-            if covers(held.get(table, 0) | modes, EXCLUSIVE):
+            if (held.get(table, 0) | modes) & _ALONE:
                 self.exclusive.add(table)
         return until_granted
 

@@ -15,9 +15,10 @@ locks are released by the end of the statement, and COMMIT validates none of the
 
 from __future__ import annotations
 
-from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping
+from collections.abc import Callable, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 
+from msgspec import Struct
 from msgspec.structs import replace
 
 from mynode.base.pausing import in_place, with_pauses
@@ -47,8 +48,10 @@ class LocksFirst(Exception):
         self.locks = locks
 
 
-class RoutineLocks:
+class RoutineLocks(Struct, eq=False):
     """For one run of a statement. Routines use it as `mvcc.locks.Scopes`.
+
+    An eager run begins with `is_scoped`, `is_timed` and `has_waited` set.
 
     Attributes:
         is_eager, is_scoped: see above.
@@ -62,34 +65,26 @@ class RoutineLocks:
         unchecked: how many side effects may follow without another `CatchUp`.
     """
 
-    __slots__ = (
-        "_catalog", "_catch_up", "_catchers", "_locks", "_needs_of", "_outer", "_timeout_ms", "_undone",
-        "busy", "has_effect", "has_waited", "is_eager", "is_outdated", "is_scoped", "is_timed", "newest", "refused",
-        "side_effects", "unchecked",
-    )  # fmt: skip
-
-    def __init__(
-        self,
-        locks: HeldLocks,
-        needs_of: NeedsOf,
-        catalog: Callable[[Transaction], Catalog],
-        catch_up: CatchUp,
-        *,
-        is_eager: bool,
-    ) -> None:
-        self._locks, self._needs_of, self._catalog = locks, needs_of, catalog
-        self._timeout_ms = locks.timeout_ms
-        self._catch_up: CatchUp | None = catch_up
-        self._catchers = self.unchecked = 0
-        self._outer: tuple[Transaction, ...] = ()
-        """The notes that open blocks have set apart."""
-        self.side_effects: SideEffects | None = None
-        self._undone: Transaction | None = None
-        self.is_eager = self.is_scoped = self.is_timed = self.has_waited = is_eager
-        self.has_effect = self.is_outdated = False
-        self.newest: ReadView | None = None
-        self.busy: list[bytes] = []
-        self.refused: list[bytes] = []
+    _locks: HeldLocks
+    _needs_of: NeedsOf
+    _catalog: Callable[[Transaction], Catalog]
+    _catch_up: CatchUp | None
+    _timeout_ms: int
+    side_effects: SideEffects | None
+    is_eager: bool
+    is_scoped: bool
+    is_timed: bool
+    has_waited: bool
+    has_effect: bool = False
+    is_outdated: bool = False
+    unchecked: int = 0
+    newest: ReadView | None = None
+    busy: Sequence[bytes] = ()
+    refused: Sequence[bytes] = ()
+    _catchers: int = 0
+    _outer: tuple[Transaction, ...] = ()
+    """The notes that open blocks have set apart."""
+    _undone: Transaction | None = None
 
     # --- for routines -------------------------------------------------------------------------------------------------
 
@@ -164,7 +159,7 @@ class RoutineLocks:
         needs = self._needs_of(part, written)
         granted = in_place(self._locks.acquire(needs.locks))
         if isinstance(granted, Busy) and not part.notes.skips_locked:
-            self.refused += granted.keys
+            self.refused = [*self.refused, *granted.keys]
             raise _not_available(next(key for key in granted.keys if key in needs.locks), self._catalog(part))
         if isinstance(granted, Busy):
             self.busy = granted.keys

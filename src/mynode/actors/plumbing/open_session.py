@@ -23,7 +23,7 @@ from mynode.base.pausing import NO_WORK, Work
 from mynode.mvcc.view import ReadView
 from mynode.session.api import NO_TIMEOUT_MS, StatementReply, StatementRequest
 from mynode.session.backends import Activity, terminated
-from mynode.session.effects import Answer, Emit, Lock, OpenFreshView, OpenView, Propose, RunInBatch
+from mynode.session.effects import Answer, Emit, LeadersView, Lock, OpenFreshView, OpenView, Propose, RunInBatch
 from mynode.session.session import Session
 from mynode.session.settings import SLOW_DURATION, SLOW_STATEMENTS
 from mynode.session.state import SessionState
@@ -146,9 +146,8 @@ class OpenSession:
         self.waiting: deque[StatementRequest] = deque()
         self.newest = self.succeeded = self.round = self.pipelined = 0
         self.unwanted = range(1)
-        self.has_deadline = self._has_limits = self.is_closed = self.has_ended = self.has_task = self.times_waits = (
-            False
-        )
+        self.has_deadline = self._has_limits = self.times_waits = False
+        self.is_closed = self.has_ended = self.has_task = False
         self.request, self.work = NO_REQUEST, NO_WORK
         self.reason: Reason | None = None
         self._is_fatal = False
@@ -291,7 +290,7 @@ class OpenSession:
     def note_answer(self, answer: Answer, now: float) -> None:
         """The statement gets the answer to its effect."""
         effect, since = self.activity.effect, self._waits_since
-        if isinstance(effect, (OpenFreshView, OpenView)) and isinstance(answer, ReadView):
+        if isinstance(effect, (OpenFreshView, OpenView)) and isinstance(answer, (ReadView, LeadersView)):
             self.view_deadline = now + self.timeouts.view_s
         if effect is not None and self.logged_s < inf:
             self.waits[_WAITS.get(type(effect), "others_ms")] += round(1000 * (now - since))
@@ -349,10 +348,8 @@ class OpenSession:
                 self._give_back()
             if self.ending is not None or data.state.settings.effective.idle_timeout_ms:
                 return True
-            if (
-                self.alarm > now + self._shortest_idle_s or self.alarm > self.view_deadline
-            ):  # `idle_until` may be earlier.
-                return True
+            if self.alarm > now + self._shortest_idle_s or self.alarm > self.view_deadline:
+                return True  # `idle_until` may be earlier.
         return self.is_closed or bool(self.waiting)
 
     def _note_error(self, reply: StatementReply) -> str | None:

@@ -31,6 +31,7 @@ from mynode.actors.protocol import (
     WakeUp,
 )
 from mynode.actors.shared.alarms import Alarms
+from mynode.actors.shared.term_checks import TermChecks
 from mynode.base.errors import NodeBusyError, OutcomeUnknownError
 from mynode.base.ids import TRACED, ProposalId, Version
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S
@@ -90,9 +91,9 @@ class StateAccess:
         alarms: Alarms,
         space: Reserve,
         workers: Workers,
-        ask_witnesses: Callable[[Reply[ReadView]], bool],
+        term_checks: TermChecks | None,
     ) -> None:
-        self._ask_witnesses = ask_witnesses
+        self._term_checks = term_checks
         self._workers = workers
         self._raft = raft
         self._locks = locks
@@ -125,6 +126,10 @@ class StateAccess:
         if (until_ms := standing.fresh_until_ms) < 0 or self.newest.value.version < standing.commit:
             return False
         return 1_000 * self._clock() < until_ms
+
+    def leaders_view(self) -> ReadView | None:
+        """See `TermChecks.leaders_view`."""
+        return None if self._term_checks is None else self._term_checks.leaders_view()
 
     def has_newest_rights(self) -> bool:
         """Whether `newest_view` has every change of rights that has been acknowledged by now."""
@@ -173,7 +178,7 @@ class StateAccess:
         """Like `open_fresh_view`, but the caller waits for the reply."""
         if self.is_newest_fresh():
             reply.answer(self.newest.value)
-        elif not self._ask_witnesses(reply):
+        elif self._term_checks is None or not self._term_checks.ask(reply):
             self._ask_raft(ReadAsk(reply))
 
     def ask_locks(self, lock: Lock, reply: Reply[ReadView | Busy]) -> None:

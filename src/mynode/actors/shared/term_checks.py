@@ -69,6 +69,11 @@ class TermChecks:
             self._begin()
         return True
 
+    def leaders_view(self) -> ReadView | None:
+        """The view with which a round would be answered; None if `ask` would fail, or the node must apply first."""
+        view, standing = self._newest.value, self._published.standing
+        return view if self._witnesses and view.version >= standing.commit and view.term == standing.term else None
+
     def _begin(self) -> None:
         standing = self._published.standing
         self._asked, self._next, self._heard, self.was_used = self._next, [], set(), True

@@ -32,6 +32,7 @@ from mynode.sql.execution.prepared import Planned
 from mynode.sql.optimizer.assumptions import Assumptions, knowledge_of
 from mynode.sql.optimizer.optimizer import optimize
 from mynode.sql.optimizer.paths.usable_paths import depends_on_literals
+from mynode.sql.plan.effects import writes_by_key
 from mynode.sql.plan.knowledge import Knowledge
 from mynode.sql.plan.rewriting import Rule
 from mynode.sql.runtime.context import Execute
@@ -176,6 +177,7 @@ def _planned(
         literal_checks=cache(partial(literal_casts.checks, parameters.casts, node)) if parameters.casts else _no_checks,
         needs_types=bound.needs_types,
         runs_in_portions=built.runs_in_portions,
+        writes_by_key=is_plain and writes_by_key(node),
         charge=Charge(built.size_bytes),
     )
 

@@ -57,9 +57,10 @@ class PreparedStatement:
         reliance: see `Planned`.
         runs_in_portions: whether it is a query whose locks and effects can wait for FETCH; see `suspended`.
         signature, leeway: the types of the parameters, and how those of a run may differ (`binding.signatures`).
-        table_ids: the ids of the tables that it uses.
+        table_keys: the keys of the locks on the tables that it uses.
         uses: see `LockNotes`.
         uses_routines: whether it calls user-defined functions or fires triggers, which can use other tables.
+        writes_by_key: see the function in `sql.plan.effects`.
     """
 
     __slots__ = (
@@ -94,9 +95,10 @@ class PreparedStatement:
         "reliance",
         "runs_in_portions",
         "signature",
-        "table_ids",
+        "table_keys",
         "uses",
         "uses_routines",
+        "writes_by_key",
     )
 
     def __init__(self, planned: Planned, convert: Convert, signature: Signature, engine: Engine) -> None:
@@ -111,7 +113,8 @@ class PreparedStatement:
         self.assumptions, self.reliance = planned.assumptions, planned.reliance
         self._needs_literals, self._reads_much = planned.needs_literals, planned.reads_much
         self.literal_checks = planned.literal_checks
-        self.table_ids = frozenset([rows.table.id for rows in planned.tables])
+        self.table_keys = dict.fromkeys([row_prefix(rows.table.id) for rows in planned.tables]).keys()
+        self.writes_by_key = planned.writes_by_key
         self.reaches_further = self.uses_routines or any(rows.table.partitioning for rows in planned.tables)
         self._tables, self._charge = planned.tables, planned.charge
         self._intents, self.uses = planned.intents, planned.uses
@@ -325,7 +328,7 @@ class Planned(Frozen):
         needs: the privileges that it needs.
         export, insert_all, copy_all, uses_routines: see `StatementBuilder`.
         as_values, copies_at_end, is_pure, is_read_only, may_only_read, literal_checks: see `PreparedStatement`.
-        runs_in_portions: likewise.
+        runs_in_portions, writes_by_key: likewise.
         intents, uses: see `LockNotes`.
         reliance: the catalogs in which it is valid.
         column_types: the types of `columns`, as a routine sees them: with domains and modifiers.
@@ -359,4 +362,5 @@ class Planned(Frozen):
     literal_checks: Callable[[bool | None], tuple[literal_casts.Check, ...]]
     needs_types: bool
     runs_in_portions: bool
+    writes_by_key: bool
     charge: Charge

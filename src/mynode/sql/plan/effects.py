@@ -47,6 +47,13 @@ _BACKSLASH: Final = Constant("\\", TEXT)
 
 _HARMLESS: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
 """Volatile functions for which an extra call has no effect that matters."""
+_READ_NO_DATA: Final = frozenset(
+    (
+        "clock_timestamp", "current_date", "current_timestamp", "gen_random_uuid", "localtimestamp", "nextval", "now",
+        "random", "statement_timestamp", "transaction_timestamp",
+    )
+)  # fmt: skip
+"""Other functions that take the context may read any row, or have an effect."""
 
 
 class _Risk(IntEnum):
@@ -174,6 +181,33 @@ def _risk_of_call(call: Call) -> _Risk:
 def plan_is_volatile(query: plan.QueryNode) -> bool:
     """Whether the plan may have effects, so that it must be neither shared, repeated nor dropped."""
     return any(map(_node_is_volatile, nodes(query)))
+
+
+def writes_by_key(node: plan.Plan) -> bool:
+    """Whether it is an INSERT of values, or a change of the row with one primary key, and returns only a count.
+
+    If such a statement writes, it has read nothing but its catalog, the written rows and what constraints check.
+    """
+    if not isinstance(node, (plan.Insert, plan.Update, plan.Delete)) or node.returning is not None:
+        return False
+    if isinstance(node, plan.Insert) and node.on_conflict is not None:
+        return False
+    if node.table.partitioning or (node.foreign_keys and node.foreign_keys.cascaded):
+        return False
+    return (isinstance(node, plan.Delete) or not node.guards) and all(map(_is_by_key, nodes(node.input)))
+
+
+def _is_by_key(node: plan.QueryNode) -> bool:
+    match node:
+        case plan.PathScan(is_locked=True, path=path, access=plan.KeyPoints(keys=(key,))) if path is not None:
+            if not (path.is_primary and len(key) == len(path.columns) and node.key is not None):
+                return False
+        case plan.Project() | plan.Filter() | plan.ValueRows():
+            pass
+        case _:
+            return False
+    called = (part.function for value in expressions(node) for part in walk(value) if isinstance(part, Call))
+    return all(each.name in _READ_NO_DATA or not (each.takes_context or each.volatile) for each in called)
 
 
 def computes_volatile(query: plan.QueryNode) -> bool:

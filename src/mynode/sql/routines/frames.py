@@ -31,6 +31,7 @@ from mynode.base.sql_errors import (
 from mynode.relation.catalog import changes_catalog
 from mynode.relation.definitions import is_bound
 from mynode.relation.indexes import IndexTooBigError
+from mynode.relation.keys import row_prefix
 from mynode.relation.known_catalog import lasting_plans
 from mynode.relation.roles import viewer
 from mynode.sql.analysis.routines.data_types import DataType, plans_of
@@ -511,7 +512,7 @@ class Frame:
             raise FeatureNotSupportedError(f"{sql.command} is not allowed in a non-volatile function")
         self.context.transaction.check_may_change_rows(sql.command)
         for table in self.activation.altering:
-            if table.id in prepared.table_ids:
+            if row_prefix(table.id) in prepared.table_keys:
                 raise in_use(table)
 
     def _known_plan(self, sql: Sql, most: int | None) -> _Ready:

@@ -1,0 +1,55 @@
+"""Counts that the leader reports before a round has confirmed that it still leads.
+
+A statement usually waits for a fresh view, and so for a round trip to a follower. At READ COMMITTED, a write by key
+(`sql.plan.effects.writes_by_key`) in a transaction runs on the leader's own view instead. If the node has been replaced
+without knowing it, that view may be outdated, and the count, such as `UPDATE 1`, may be wrong. So nothing else may
+follow from the write until the count is confirmed:
+
+| what comes next                                    | what confirms the count                                      |
+|----------------------------------------------------|--------------------------------------------------------------|
+| another write by key that changes rows             | nothing yet                                                  |
+| an error, "0 rows", any other statement            | its fresh view                                               |
+| ROLLBACK TO, which would drop the guards           | a fresh view that it waits for                               |
+| COMMIT in a batch                                  | the validation of its entry, which includes `catalog`        |
+| any other COMMIT, or one whose batch has failed    | a fresh view that it waits for                               |
+
+A fresh view confirms the counts if its last entry has the leader's term. Then no later leader has committed anything,
+so the leader's view was fresh. After an election, it confirms them if the guards still hold. Such a write has read only
+what its guard and the catalog have, so running it again would do the same. Otherwise the transaction cannot go on.
+"""
+
+from __future__ import annotations
+
+from msgspec import Struct
+
+from mynode.base.ids import Term
+from mynode.mvcc.readset import ReadSet
+from mynode.mvcc.transaction import Transaction
+from mynode.mvcc.view import ReadView
+from mynode.relation.keys import ACCESS_CHANGED, changed_key
+from mynode.transactions.guards import Guard, all_hold
+
+
+class Unconfirmed(Struct):
+    """The unconfirmed writes of a transaction.
+
+    Attributes:
+        term: that of the leader's view for the first one.
+        catalog: a guard of the definitions and the rights in that view.
+        guards: those of the writes.
+    """
+
+    term: Term
+    catalog: Guard
+    guards: list[Guard] = []
+
+    @classmethod
+    def since(cls, statement: Transaction, term: Term) -> Unconfirmed:
+        """For the first write."""
+        return cls(
+            term, Guard(statement.version, ReadSet({changed_key(statement.database): None, ACCESS_CHANGED: None}))
+        )
+
+    def is_confirmed_by(self, fresh: ReadView) -> bool:
+        """The view must be fresh for a statement that has followed these writes."""
+        return fresh.term == self.term or all_hold([self.catalog, *self.guards], fresh)
