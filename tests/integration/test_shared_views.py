@@ -21,8 +21,8 @@ anywhere = pytest.mark.parametrize("opening", [COUNT, IN_A_TRANSACTION])
 @pytest.fixture
 def runs(monkeypatch):
     """When each run of a query has begun."""
-    times, run = [], Runner.stream
-    monkeypatch.setattr(Runner, "stream", lambda *arguments: times.append(trio.current_time()) or run(*arguments))
+    times, run = [], Runner.first_rows
+    monkeypatch.setattr(Runner, "first_rows", lambda *arguments: times.append(trio.current_time()) or run(*arguments))
     return times
 
 

@@ -140,24 +140,25 @@ def can_follow(view: ReadView, since: Version) -> bool:
 def key_at(view: ReadView, key: bytes, since: Version) -> bytes | None:
     """The key that a row of the view had at an older version; None if the row is newer. It reads the history."""
     record = view.tree.get(key, False)
-    note = view.tree.get(note_key(key))
+    note, trickled_until = view.tree.get(note_key(key)), retention_of(view.tree).since or view.version
     while record is not None and record[1] is not None and (version := record[0]) > since:
         pause_if_due()
-        note = _as_of(view, note_key(key), note, version)
+        note = note and _as_of(view, note_key(key), note, version, trickled_until)
         origin = noted_origin(key, note[1]) if note is not None and note[0] == version else key
         if origin == NEW:
             return None
         if origin != key:
             key, record, note = origin, view.tree.get(origin, False), view.tree.get(note_key(origin))
-        record = _as_of(view, key, record, version - 1)
+        record = _as_of(view, key, record, version - 1, trickled_until)
     return None if record is None or record[1] is None else key
 
 
-def _as_of(view: ReadView, key: bytes, record: Record | None, version: Version) -> Record | None:
+def _as_of(
+    view: ReadView, key: bytes, record: Record | None, version: Version, trickled_until: Version
+) -> Record | None:
     """The record that the key had at a version, given a later one. The value of a long row is left out."""
-    since = retention_of(view.tree).since or view.version
     while record is not None and (replaced_at := record[0]) > version:
-        is_trickled = replaced_at <= since  # That history has another form; see `mvcc.trickle`.
+        is_trickled = replaced_at <= trickled_until  # That history has another form; see `mvcc.trickle`.
         record = view.tree.get(history_key(replaced_at, key), is_trickled or key >= INDEXES)
         if is_trickled and record is not None and (value := record[1]) is not None:
             record = decode_number(value[:NUMBER_BYTES]), value[NUMBER_BYTES:]

@@ -669,6 +669,8 @@ class SqlClient:
         self.session_id = session_id if session_id is not None else randbytes(16)
         self.sequence = sequence
         self.connection: FrontConnection = node.front.connect()
+        self.tag = ""
+        """That of the last statement that has succeeded."""
 
     async def execute(
         self, sql: str, *parameters: bool | int | float | str | bytes | None, timeout_s: float = 10.0
@@ -715,4 +717,5 @@ class SqlClient:
                     error: MyNodeError = reply.error.to_error()
                     raise error
                 if reply.completion is not None:
+                    self.tag = reply.completion.tag
                     return rows
