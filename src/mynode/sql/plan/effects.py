@@ -49,8 +49,8 @@ _HARMLESS: Final = ("random", "clock_timestamp", "gen_random_uuid", "lock_row")
 """Volatile functions for which an extra call has no effect that matters."""
 _READ_NO_DATA: Final = frozenset(
     (
-        "clock_timestamp", "current_date", "current_timestamp", "gen_random_uuid", "localtimestamp", "nextval", "now",
-        "random", "statement_timestamp", "transaction_timestamp",
+        "clock_timestamp", "current_date", "current_timestamp", "gen_random_uuid", "localtimestamp", "next number",
+        "nextval", "now", "random", "statement_timestamp", "transaction_timestamp",
     )
 )  # fmt: skip
 """Other functions that take the context may read any row, or have an effect."""
