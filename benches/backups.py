@@ -29,8 +29,8 @@ from postgres import Target
 from servers import leader
 from size import cpu_s, nodes, url_of
 
-from mynode.backup.continuous.archive import open_archive
-from mynode.backup.continuous.replay import existing_manifest
+from mynode.server.backup.continuous.archive import open_archive
+from mynode.server.backup.continuous.replay import existing_manifest
 
 ROW_BYTES = 500
 FILL = """INSERT INTO t SELECT n, 0, md5(n::text) || md5((-n)::text) || repeat(md5((n + 0.5)::text), 13)

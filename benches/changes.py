@@ -16,8 +16,8 @@ from time import process_time
 import structlog
 import trio
 
-from mynode.node import Node
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.node import Node
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CLIENTS, TRANSACTIONS, ROUNDS, LARGE_ROUNDS = 16, 30, 5, 3
 TABLES = (

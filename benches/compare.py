@@ -33,9 +33,9 @@ from urllib.request import urlopen
 import trio
 
 import mynode.trio
-from mynode.bench.main import WORKLOADS
-from mynode.bench.runner import Runner
 from mynode.testing.cluster import free_addresses, real_cluster
+from mynode.tools.bench.main import WORKLOADS
+from mynode.tools.bench.runner import Runner
 
 CASES = (("write", 64), ("read", 64), ("read", 16), ("write", 1), ("read", 1), ("transfer", 16))
 Load = Callable[[str, int, float, Sequence[str]], Awaitable[float]]

@@ -21,7 +21,7 @@ import trio
 
 from mynode.relation import pgoutput
 from mynode.testing.cluster import real_cluster
-from mynode.verification.workloads.postgres import ReplicationConnection
+from mynode.tools.verification.workloads.postgres import ReplicationConnection
 
 SET_UP = (
     "CREATE TABLE t (id BIGINT PRIMARY KEY, name TEXT UNIQUE, n INT)",

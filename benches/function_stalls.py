@@ -23,9 +23,9 @@ from loop_stalls import Beat, Watch
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import MAX_ROW_BYTES, SWITCH_INTERVAL_S
 from mynode.client.client import open_client
+from mynode.client.embedded import open_embedded
 from mynode.client.options import ClientOptions
-from mynode.cluster.node_process import collect_garbage_rarely
-from mynode.embedded import open_embedded
+from mynode.tools.cluster.node_process import collect_garbage_rarely
 from tests.support.largest_calls import LONG_COMPARISONS, largest_calls, long_literals
 
 SHOWN: Final = 20

@@ -18,10 +18,10 @@ import trio
 from mynode.base.errors import MyNodeError
 from mynode.base.limits import SWITCH_INTERVAL_S
 from mynode.client.client import open_client
+from mynode.client.embedded import open_embedded
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
-from mynode.cluster.node_process import collect_garbage_rarely
-from mynode.embedded import open_embedded
+from mynode.tools.cluster.node_process import collect_garbage_rarely
 
 BEAT_S = 0.01
 INSERTED_AT_ONCE = 40_000

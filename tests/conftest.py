@@ -18,8 +18,8 @@ from hypothesis.internal.conjecture import providers
 from mynode.base import caches
 from mynode.base.limits import DERIVED_BYTES
 from mynode.base.pausing import counted_turns
-from mynode.verification.simulation.in_process import InProcessCluster
-from mynode.verification.simulation.main import deterministic_scheduling
+from mynode.tools.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.main import deterministic_scheduling
 from tests.support.examples import IS_SOAK, SEED
 
 CALLS_PER_TURN = 500

@@ -7,7 +7,7 @@ import psycopg
 import pytest
 import trio
 
-from mynode.cluster.survey import wait_for_leader
+from mynode.tools.cluster.survey import wait_for_leader
 from tests.support.forked_nodes import run_mynode
 from tests.support.launched import TIMEOUT_S, launched
 

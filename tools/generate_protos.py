@@ -1,7 +1,7 @@
-"""Generate src/mynode/rpc/generated/ from protos/ (`make protos`); with --check, only say whether they differ.
+"""Generate src/mynode/server/rpc/generated/ from protos/ (`make protos`); with --check, only say whether they differ.
 
-Messages only: the routes of the methods stand in mynode/rpc/methods.py, so that nothing generated needs a transport.
-Needs the `dev` extra: protoc comes with grpcio-tools, the plugin is betterproto2_compiler.
+Messages only: the routes of the methods stand in mynode/server/rpc/methods.py, so that nothing generated needs a
+transport. Needs the `dev` extra: protoc comes with grpcio-tools, the plugin is betterproto2_compiler.
 """
 
 from __future__ import annotations
@@ -20,7 +20,7 @@ from google.protobuf.descriptor_pb2 import FileDescriptorSet
 
 ROOT = Path(__file__).resolve().parent.parent
 PROTOS = ROOT / "protos"
-GENERATED = ROOT / "src" / "mynode" / "rpc" / "generated"
+GENERATED = ROOT / "src" / "mynode" / "server" / "rpc" / "generated"
 OPTIONS = "client_generation=none"
 DOCSTRING = '"""Generated from protos/ by tools/generate_protos.py; do not edit."""\n'
 
@@ -86,7 +86,9 @@ def main() -> int:
         changed = differences(fresh, GENERATED)
         if check:
             for name in changed:
-                sys.stderr.write(f"src/mynode/rpc/generated/{name} is not what protos/ says: run `make protos`\n")
+                sys.stderr.write(
+                    f"src/mynode/server/rpc/generated/{name} is not what protos/ says: run `make protos`\n"
+                )
             return 1 if changed else 0
         shutil.rmtree(GENERATED, ignore_errors=True)
         shutil.copytree(fresh, GENERATED)

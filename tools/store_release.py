@@ -68,9 +68,9 @@ class Release:
         archive = subprocess.run(command, cwd=ROOT, capture_output=True, check=True).stdout
         subprocess.run(["tar", "-x"], cwd=work, input=archive, check=True)
         self.pages = [work / "README.md", *work.glob("docs/*.md"), *work.glob("docs/sql/*.md")]
-        self.has_backups = (work / "src" / "mynode" / "backup").is_dir()
+        self.has_backups = any(work.glob("src/mynode/**/backup/format.py"))
         self.has_slots = (work / "src" / "mynode" / "mvcc" / "slots.py").exists()
-        self.has_init = (work / "src" / "mynode" / "cluster" / "setup").is_dir()
+        self.has_init = any(work.glob("src/mynode/**/cluster/setup"))
         (work / "token").touch(0o600)
         (work / "token").write_text(secrets.token_hex(32))
         self._environment = os.environ | {

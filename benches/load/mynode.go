@@ -13,7 +13,7 @@ import (
 	"google.golang.org/protobuf/types/known/wrapperspb"
 )
 
-// A session runs one statement at a time. mynode.rpc.relay_codec describes the requests and replies.
+// A session runs one statement at a time. mynode.server.rpc.relay_codec describes the requests and replies.
 type session struct {
 	id       []byte
 	sequence int64

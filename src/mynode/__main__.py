@@ -1,5 +1,5 @@
 """`python -m mynode` is the command `mynode`."""
 
-from mynode.cli import main
+from mynode.tools.cli import main
 
 main()

@@ -18,8 +18,8 @@ from mynode.client.client import Client, open_client
 from mynode.client.exception_groups import without_group
 from mynode.client.options import DEFAULT_MAX_SESSIONS, ClientOptions, Spread
 from mynode.client.session import Session
+lazy from mynode.client.embedded.share import open_share
 lazy from mynode.client.grpc_transport import open_transports, transport_to
-lazy from mynode.embedded.share import open_share
 
 __all__ = ["Client", "Session", "connect"]
 

@@ -11,8 +11,8 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.testing.cluster import free_addresses, real_cluster
+from mynode.tools.cluster.admin.certificates import create_ca, create_node
 from mynode.trio import connect
 from tests.support.forked_nodes import ForkedProcess
 from tests.support.launched import launched

@@ -13,9 +13,9 @@ import trio
 from trio_util import periodic
 
 import mynode.trio
-from mynode.backup.continuous.stores import open_store
 from mynode.base.disk import durable
 from mynode.base.errors import ConfigError, StoreError
+from mynode.server.backup.continuous.stores import open_store
 from tests.cluster.test_backups import addresses, id_of
 from tests.support import object_store as s3
 from tests.support.forked_nodes import real_cluster, run_mynode

@@ -12,9 +12,9 @@ import psycopg
 import pytest
 import trio
 
-from mynode.cluster.admin.certificates import create_ca, create_client, create_node
 from mynode.session.backends import PIDS_PER_NODE
 from mynode.testing.cluster import free_addresses
+from mynode.tools.cluster.admin.certificates import create_ca, create_client, create_node
 from tests.support.forked_nodes import real_cluster
 
 CONFIGURATION = Path(__file__).parents[2] / "deploy/haproxy.cfg"

@@ -13,11 +13,11 @@ import psycopg
 import pytest
 import trio
 
-from mynode.importer import rows
-from mynode.importer.dump import PgDump
-from mynode.importer.record import Record, create_record, read_record
-from mynode.importer.servers import begin_snapshot, connect, value
-from mynode.importer.tables import tables_of
+from mynode.tools.importer import rows
+from mynode.tools.importer.dump import PgDump
+from mynode.tools.importer.record import Record, create_record, read_record
+from mynode.tools.importer.servers import begin_snapshot, connect, value
+from mynode.tools.importer.tables import tables_of
 from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import ForkedProcess, run_mynode, running_node
 from tests.support.source_server import SourceServer, eventually, run, source_server

@@ -13,8 +13,8 @@ import mynode.trio
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import MyNodeError
 from mynode.client.client import Client
-from mynode.inspect.check import check_disk
 from mynode.testing.cluster import RealCluster
+from mynode.tools.inspect.check import check_disk
 from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import NODES, real_cluster
 

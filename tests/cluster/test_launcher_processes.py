@@ -14,9 +14,9 @@ import trio
 import mynode.trio
 from mynode.base.address import Address
 from mynode.base.process.control_groups import available_cores
-from mynode.cluster.survey import survey
-from mynode.console.proxy import tell_proxy
 from mynode.raft.effects import Role
+from mynode.tools.cluster.survey import survey
+from mynode.tools.console.proxy import tell_proxy
 from tests.support.launched import TIMEOUT_S, launched
 
 pytestmark = pytest.mark.cluster

@@ -11,9 +11,9 @@ from contextlib import ExitStack
 import psycopg
 import pytest
 
-from mynode.backup.chain import open_backups
-from mynode.backup.continuous.sealing import read_key
 from mynode.base.security.join_token import JoinToken
+from mynode.server.backup.chain import open_backups
+from mynode.server.backup.continuous.sealing import read_key
 from mynode.testing.cluster import free_addresses
 
 pytestmark = pytest.mark.cluster

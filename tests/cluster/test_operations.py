@@ -11,8 +11,8 @@ import trio
 import mynode.trio
 from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_REMOVED, EXIT_USAGE
 from mynode.base.security.cluster_token import TOKEN_FILE
-from mynode.cluster.survey import wait_for_leader
 from mynode.testing.cluster import RealCluster
+from mynode.tools.cluster.survey import wait_for_leader
 from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import STEADY_LEADER, real_cluster, run_mynode, until_answers
 from tests.support.load import load

@@ -10,7 +10,7 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.verification.simulation.registers import Registers, describe, read_with
+from mynode.tools.verification.simulation.registers import Registers, describe, read_with
 from tests.support.examples import IS_SOAK
 from tests.support.forked_nodes import NODES, real_cluster
 

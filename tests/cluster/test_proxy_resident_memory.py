@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from mynode.base.limits import KIB, MIB
-from mynode.proxy.freed_memory import SLACK_BYTES
+from mynode.client.proxy.freed_memory import SLACK_BYTES
 from tests.cluster.test_machines import until
 from tests.integration.test_postgres_pipelines import query
 from tests.support.launched import launched

@@ -16,9 +16,9 @@ from mynode.base.ids import NodeId
 from mynode.base.process.exit_codes import EXIT_DAMAGED, EXIT_USAGE
 from mynode.base.security.cluster_token import TOKEN_FILE
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
-from mynode.cluster.admin.restore import restore
 from mynode.storage.data_directory import required_format
 from mynode.testing.cluster import real_cluster
+from mynode.tools.cluster.admin.restore import restore
 from mynode.trio import connect
 from tests.cluster.test_backups import addresses, id_of
 from tests.support import last_release

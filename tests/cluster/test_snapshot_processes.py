@@ -17,11 +17,11 @@ from mynode.base.limits import FOLLOWER_PATIENCE_TICKS, KIB, MIB
 from mynode.base.process.exit_codes import EXIT_DONE
 from mynode.client.client import Client
 from mynode.config import load_config
-from mynode.inspect.check import run_check
-from mynode.node import run_node
+from mynode.server.node import run_node
 from mynode.storage.incoming_snapshot import is_part
 from mynode.storage.starting_over import FORMER_LOG_FILE
 from mynode.testing.cluster import RealCluster
+from mynode.tools.inspect.check import run_check
 from tests.support.forked_nodes import NODES, real_cluster, until_answers
 
 pytestmark = pytest.mark.cluster

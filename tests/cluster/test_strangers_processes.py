@@ -15,10 +15,10 @@ from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
 from mynode.base.process.exit_codes import EXIT_DAMAGED
-from mynode.rpc.bridge import open_bridge
-from mynode.rpc.call import open_call
-from mynode.rpc.generated.mynode import v1
-from mynode.rpc.methods import PEER_STREAM
+from mynode.server.rpc.bridge import open_bridge
+from mynode.server.rpc.call import open_call
+from mynode.server.rpc.generated.mynode import v1
+from mynode.server.rpc.methods import PEER_STREAM
 from mynode.testing.cluster import RealCluster, free_addresses
 from tests.support.forked_nodes import STEADY_LEADER, real_cluster, run_mynode
 from tests.support.load import load

@@ -11,12 +11,12 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.testing.cluster import free_addresses
-from mynode.verification.checkers.history import Anomaly
-from mynode.verification.torture.main import run_torture
-from mynode.verification.torture.nemesis import FAULTS
-from mynode.verification.torture.proxy import running_proxy
-from mynode.verification.workloads.clients import BY_NAME
-from mynode.verification.workloads.holders import HOLDERS
+from mynode.tools.verification.checkers.history import Anomaly
+from mynode.tools.verification.torture.main import run_torture
+from mynode.tools.verification.torture.nemesis import FAULTS
+from mynode.tools.verification.torture.proxy import running_proxy
+from mynode.tools.verification.workloads.clients import BY_NAME
+from mynode.tools.verification.workloads.holders import HOLDERS
 from tests.support.examples import IS_SOAK, SEED
 
 pytestmark = pytest.mark.cluster

@@ -9,9 +9,9 @@ import pytest
 import trio
 
 from mynode.base.errors import ConfigError, ConnectionFailedError, OperationRefusedError
-from mynode.undo.database import Restore, restore_database
-from mynode.undo.lost_rows import LostRows
-from mynode.undo.rows import Undo, undo
+from mynode.tools.undo.database import Restore, restore_database
+from mynode.tools.undo.lost_rows import LostRows
+from mynode.tools.undo.rows import Undo, undo
 from tests.support.forked_nodes import run_mynode, running_node
 from tests.support.source_server import eventually, run
 

@@ -13,7 +13,7 @@ import trio
 import mynode.trio
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
-from mynode.node.workers.supervisor import LEAST_LAG_BYTES
+from mynode.server.workers.supervisor import LEAST_LAG_BYTES
 from tests.cluster.test_machines import until
 from tests.cluster.test_memory import HUNGRY, status_bytes
 from tests.support.forked_nodes import real_cluster

@@ -15,9 +15,9 @@ from urllib.request import Request, urlopen
 import psycopg
 import pytest
 
-from mynode.cluster import fork_server
-from mynode.node.workers.forking import ForkedWorker
-from mynode.verification.workloads.holders import HOLDERS
+from mynode.server.workers.forking import ForkedWorker
+from mynode.tools.cluster import fork_server
+from mynode.tools.verification.workloads.holders import HOLDERS
 from tests.cluster.test_machines import PASSWORD, Site, until
 from tests.support.examples import SEED
 

@@ -11,7 +11,7 @@ from mynode.mvcc import readset
 from mynode.raft.messages import ForwardProposals
 from mynode.session.backends import Backend
 from mynode.session.state import EMPTY_STATE
-from mynode.verification.simulation.in_process import SqlClient
+from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import users

@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 
 from mynode.actors.jobs import analyzer
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 SPEED_UP = 5
 INTERVAL_S = analyzer.INTERVAL_S / SPEED_UP

@@ -11,12 +11,12 @@ from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.rpc.bridge import await_in_asyncio, open_bridge
-from mynode.rpc.execute import _answer
+from mynode.server.rpc.bridge import await_in_asyncio, open_bridge
+from mynode.server.rpc.execute import _answer
 from mynode.session.api import StatementRequest
-from mynode.shell.printer import Printer
-from mynode.shell.shell import Shell
-from mynode.verification.simulation.in_process import LATENCY_S
+from mynode.tools.shell.printer import Printer
+from mynode.tools.shell.shell import Shell
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import unpin, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0)"

@@ -9,7 +9,7 @@ from trio.testing import MockClock
 
 from mynode.base.errors import SnapshotTooOldError
 from mynode.session.api import Row
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 
 STEPS = 8

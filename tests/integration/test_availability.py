@@ -15,7 +15,7 @@ from mynode.base.errors import DiskFullError, MyNodeError
 from mynode.base.ids import NodeId
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.support.examples import seeds
 
 WRITERS = 5  # one on each node

@@ -18,9 +18,9 @@ from mynode.raft.core import RaftCore
 from mynode.session import system_settings
 from mynode.session.api import CancelRequest, CloseRequest, StatementReply, StatementRequest, TransactionStatus
 from mynode.session.session import Session
+from mynode.tools.verification.simulation.in_process import LATENCY_S, SqlClient
+from mynode.tools.verification.simulation.main import deterministic_scheduling
 from mynode.transactions.held_locks import HeldLocks
-from mynode.verification.simulation.in_process import LATENCY_S, SqlClient
-from mynode.verification.simulation.main import deterministic_scheduling
 from tests.support.crowd import COUNT, Crowd, crowd_on, watch_batches
 from tests.support.examples import seeds
 

@@ -19,8 +19,8 @@ from mynode.session.api import CancelRequest
 from mynode.session.batch_messages import Returned
 from mynode.sql.execution import literal_casts
 from mynode.sql.plan.expressions import ParameterValue
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from mynode.values.text import format_text
-from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, run_all_alone, watch_batches
 
 short = pytest.fixture(watch_batches, autouse=True, name="short")

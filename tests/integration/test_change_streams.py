@@ -5,11 +5,11 @@ from random import Random
 import pytest
 import trio
 
-from mynode.postgres.change_stream import ChangeStream
 from mynode.relation import pgoutput
 from mynode.relation.pgoutput import Begin, Commit, Insert
-from mynode.verification.workloads.databases import NotDone
-from mynode.verification.workloads.postgres import ReplicationConnection
+from mynode.server.postgres.change_stream import ChangeStream
+from mynode.tools.verification.workloads.databases import NotDone
+from mynode.tools.verification.workloads.postgres import ReplicationConnection
 from tests.support.proxied import Client, message, proxied
 
 SET_UP = "CREATE TABLE t (id INT PRIMARY KEY, v TEXT)", "CREATE PUBLICATION p FOR TABLE t"

@@ -12,7 +12,7 @@ from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.check import check_pages
 from mynode.storage.pages.checkpoint import PageCheckpoint
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 async def test_a_cluster_restarts_from_its_checkpoints(autojump_clock: MockClock) -> None:

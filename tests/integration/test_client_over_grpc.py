@@ -14,11 +14,11 @@ from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import SqlSyntaxError
-from mynode.listener.port import serve
 from mynode.loop.dispatcher import Dispatcher
 from mynode.raft.messages import Message
 from mynode.relation.roles import Roles
-from mynode.rpc.bridge import open_bridge
+from mynode.server.listener.port import serve
+from mynode.server.rpc.bridge import open_bridge
 from mynode.session.relay import RelayReply
 from tests.support.fake_nodes import FakeCluster, FakeNode, FakeStream
 from tests.support.ports import ScriptedRelay, no_roles

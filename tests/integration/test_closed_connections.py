@@ -8,7 +8,7 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.embedded import open_embedded
+from mynode.client.embedded import open_embedded
 from tests.support.grpc import serving
 from tests.support.ports import ScriptedNode
 

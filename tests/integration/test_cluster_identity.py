@@ -6,17 +6,17 @@ from random import Random
 import pytest
 import trio
 
-from mynode.backup.new_cluster import write_tree
 from mynode.base.errors import ClusterReplacedError, OutcomeUnknownError
 from mynode.client.client import open_client
 from mynode.client.known_cluster import ABSENCE_S
 from mynode.machine.succession import first_version, inherited
 from mynode.mvcc.cluster_identity import identity_of
 from mynode.raft.effects import HardState, Persist
+from mynode.server.backup.new_cluster import write_tree
 from mynode.storage.incoming_snapshot import INSTALL_NAME, finish_install
 from mynode.storage.pages.format import FILE_NAME
 from mynode.storage.raft_log import RaftLog
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.proxied import proxied
 
 TABLE = "CREATE TABLE t AS SELECT 1 AS n"

@@ -29,9 +29,9 @@ from mynode.mvcc.keyspace import IDENTITY
 from mynode.mvcc.readset import ReadSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.upgrade import migration
 from mynode.values import rules
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.trials import founded_by_release
 
 CHANGES = ["CREATE TABLE u ()", "CREATE TEMP TABLE v ()", "CREATE DATABASE d", "CREATE ROLE r"]

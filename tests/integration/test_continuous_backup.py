@@ -8,12 +8,6 @@ import trio
 from mynode.actors.plumbing import backup_writer
 from mynode.actors.plumbing.backup_settings import BackupSettings
 from mynode.actors.plumbing.backup_writer import BackupTarget
-from mynode.backup.continuous import manifest as manifests
-from mynode.backup.continuous import replay
-from mynode.backup.continuous.archive import Archive
-from mynode.backup.continuous.replay import existing_manifest, find_moment, state_at
-from mynode.backup.continuous.standing import Standing, standing_of
-from mynode.backup.continuous.stores import changed_meanwhile
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigError, CorruptionError, NoQuorumError, StoreError
@@ -22,7 +16,13 @@ from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
 from mynode.mvcc import keyspace
 from mynode.mvcc.retention import setting_in
 from mynode.mvcc.slots import BACKUP_SLOT
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.backup.continuous import manifest as manifests
+from mynode.server.backup.continuous import replay
+from mynode.server.backup.continuous.archive import Archive
+from mynode.server.backup.continuous.replay import existing_manifest, find_moment, state_at
+from mynode.server.backup.continuous.standing import Standing, standing_of
+from mynode.server.backup.continuous.stores import changed_meanwhile
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_cluster_version import cluster_of_release
 from tests.support.examples import seeds
 

@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from mynode.actors.auxiliary.counts_keeper import COUNTS_FILE, INTERVAL_S, CountsKeeperActor
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CALLS = "SELECT calls, rows FROM pg_stat_statements WHERE query = 'SELECT n FROM t WHERE id = $1'"
 USE = "SELECT idx_scan, n_tup_ins, n_tup_upd, n_tup_del FROM pg_stat_user_tables WHERE relname = 't'"

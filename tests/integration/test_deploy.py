@@ -19,10 +19,10 @@ import mynode
 import mynode.config
 from mynode.base.address import Address
 from mynode.base.security.access import parse_target
-from mynode.cli.subcommands import app
+from mynode.client.proxy.process import ProxyConfig, run_proxy
 from mynode.config import NodeConfig
-from mynode.proxy.process import ProxyConfig, run_proxy
-from mynode.rpc.bridge import open_bridge
+from mynode.server.rpc.bridge import open_bridge
+from mynode.tools.cli.subcommands import app
 from tests.support.forked_nodes import running_node
 
 ROOT = Path(__file__).parents[2]

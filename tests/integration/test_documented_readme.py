@@ -12,7 +12,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.shell.meta_commands import COMMANDS
+from mynode.tools.shell.meta_commands import COMMANDS
 from tests.support.forked_nodes import run_mynode
 
 ROOT = Path(__file__).parents[2]

@@ -27,16 +27,16 @@ from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError
 from mynode.base.security.access import Access, parse_target
 from mynode.base.security.certificates import Certificates
-from mynode.cluster.admin.certificates import create_ca, create_client, create_node
-from mynode.cluster.admin.status import show_status
+from mynode.client.embedded import open_embedded
 from mynode.config import NodeConfig
-from mynode.embedded import open_embedded
-from mynode.node.running import find_certificates, run_node
-from mynode.rpc.bridge import as_asyncio
-from mynode.rpc.channel import GrpcTransport
-from mynode.rpc.internals import stream_of, transport_of
-from mynode.rpc.peer import GrpcPeerTransport
+from mynode.server.node.running import find_certificates, run_node
+from mynode.server.rpc.bridge import as_asyncio
+from mynode.server.rpc.channel import GrpcTransport
+from mynode.server.rpc.internals import stream_of, transport_of
+from mynode.server.rpc.peer import GrpcPeerTransport
 from mynode.testing.cluster import free_addresses
+from mynode.tools.cluster.admin.certificates import create_ca, create_client, create_node
+from mynode.tools.cluster.admin.status import show_status
 from mynode.trio import connect
 from tests.support.grpc import TOKEN, IndependentClient, serving
 from tests.support.ports import ScriptedNode

@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode.embedded import open_embedded
+from mynode.client.embedded import open_embedded
 from tests.support.forked_nodes import run_mynode
 from tests.support.grpc import serving
 from tests.support.ports import ScriptedNode

@@ -10,8 +10,8 @@ import trio
 from mynode.base.address import Address
 from mynode.base.errors import NoQuorumError
 from mynode.config import NodeConfig
-from mynode.node.running import spans_machines
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.node.running import spans_machines
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 @pytest.fixture

@@ -14,7 +14,7 @@ from mynode.actors.auxiliary import checkpointer
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError, OutcomeUnknownError
 from mynode.client.client import open_client
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"
 INSERT = "INSERT INTO t VALUES (?, ?)"

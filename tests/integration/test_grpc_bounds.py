@@ -17,10 +17,10 @@ from h2.events import DataReceived, Event, StreamReset, TrailersReceived
 
 from mynode.base.address import Address
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_MESSAGE_BYTES, MAX_REQUEST_FRAME_BYTES
-from mynode.rpc import http2
-from mynode.rpc.batches import pack_batch
-from mynode.rpc.channel import GrpcTransport
-from mynode.rpc.relay_codec import ClientCodec
+from mynode.server.rpc import http2
+from mynode.server.rpc.batches import pack_batch
+from mynode.server.rpc.channel import GrpcTransport
+from mynode.server.rpc.relay_codec import ClientCodec
 from mynode.session.api import StatementRequest
 from tests.support.grpc import independent_client, make, serving
 from tests.support.ports import ScriptedNode
@@ -130,7 +130,7 @@ async def test_garbage_is_answered_by_closing(port: Port, garbage: bytes) -> Non
 
 
 async def test_a_silent_connection_is_closed(port: Port) -> None:
-    with patch("mynode.listener.port.FIRST_BYTES_TIMEOUT_S", 0.05):
+    with patch("mynode.server.listener.port.FIRST_BYTES_TIMEOUT_S", 0.05):
         async with await trio.open_tcp_stream(port.address.host, port.address.port) as stream:
             await end_of(stream)
     assert await port.still_serves()

@@ -15,9 +15,9 @@ from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
 from mynode.raft.messages import AppendRequest, Entry, EntryKind, Heartbeat, Message
-from mynode.rpc import call, http2
-from mynode.rpc.bridge import open_bridge
-from mynode.rpc.peer import GrpcPeerTransport
+from mynode.server.rpc import call, http2
+from mynode.server.rpc.bridge import open_bridge
+from mynode.server.rpc.peer import GrpcPeerTransport
 from tests.support.grpc import IDENTITY, TOKEN, serving
 from tests.support.ports import ScriptedNode
 

@@ -12,10 +12,10 @@ import trio.lowlevel
 
 from mynode.base.address import Address
 from mynode.base.errors import AddressInUseError, ConfigError, ConnectionFailedError
-from mynode.listener.port import serve
-from mynode.rpc import server
-from mynode.rpc.bridge import open_bridge
-from mynode.rpc.channel import GrpcTransport
+from mynode.server.listener.port import serve
+from mynode.server.rpc import server
+from mynode.server.rpc.bridge import open_bridge
+from mynode.server.rpc.channel import GrpcTransport
 from mynode.session.api import CancelRequest
 from tests.support.grpc import IDENTITY, independent_client, serving
 from tests.support.ports import ScriptedConnection, ScriptedNode

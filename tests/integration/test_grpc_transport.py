@@ -17,14 +17,14 @@ from mynode.base.errors import ConnectionFailedError, InvariantViolation
 from mynode.base.limits import MAX_MESSAGE_BYTES, MAX_REQUEST_FRAME_BYTES
 from mynode.base.sql_errors import ProgramLimitExceededError
 from mynode.client.transport import Transport
-from mynode.rpc import call, operator
-from mynode.rpc.batches import pack_batches
-from mynode.rpc.call import open_call
-from mynode.rpc.channel import FRAME_BYTES, GrpcTransport
-from mynode.rpc.generated.mynode.v1 import SessionFrame
-from mynode.rpc.http2 import WINDOW_BYTES
-from mynode.rpc.methods import ROAM
-from mynode.rpc.relay_codec import NodeCodec
+from mynode.server.rpc import call, operator
+from mynode.server.rpc.batches import pack_batches
+from mynode.server.rpc.call import open_call
+from mynode.server.rpc.channel import FRAME_BYTES, GrpcTransport
+from mynode.server.rpc.generated.mynode.v1 import SessionFrame
+from mynode.server.rpc.http2 import WINDOW_BYTES
+from mynode.server.rpc.methods import ROAM
+from mynode.server.rpc.relay_codec import NodeCodec
 from mynode.session.api import Completion, StatementReply, StatementRequest, Value
 from tests.support.examples import IS_SOAK
 from tests.support.grpc import serving

@@ -12,7 +12,7 @@ from trio.testing import MockClock
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 HOUR_S = 3600.0
 

@@ -13,7 +13,7 @@ from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import CONNECTION_OUTBOX_PARTS, KIB, MIB
 from mynode.base.pausing import counted_turns
 from mynode.session.api import StatementRequest
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 LIMIT = 1_000 * MIB
 

@@ -12,8 +12,8 @@ from mynode.actors.plumbing.ticker import Ticker
 from mynode.actors.raft import RaftActor
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import TICK_MS
-from mynode.node.node import Node
-from mynode.verification.simulation.in_process import SqlClient
+from mynode.server.node.node import Node
+from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.integration.test_leases import cluster_with
 
 

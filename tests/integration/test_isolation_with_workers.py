@@ -9,7 +9,7 @@ from math import inf
 import pytest
 import trio
 
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.scripts.test_isolation_scripts import ISOLATION
 from tests.support.proxied import Client
 

@@ -40,7 +40,7 @@ from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.view import ReadView
 from mynode.raft.messages import Entry, EntryKind
 from mynode.storage.pages import PageEngine
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 from tests.support.page_engine import memory_engine
 from tests.support.tracing import lonely_tracer

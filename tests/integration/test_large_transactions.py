@@ -14,8 +14,8 @@ from mynode.machine.commands import FoldCommand, StageCommand, TransactionComman
 from mynode.mvcc import keyspace
 from mynode.relation.index_check import check_indexes
 from mynode.session.api import CancelRequest, short_id
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.transactions.load_probes import LoadProbes
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.crowd import watch_batches
 
 ROWS = 600

@@ -9,7 +9,7 @@ import trio
 from mynode.base.errors import NodeBusyError, NoQuorumError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster
+from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster
 from tests.support.proxied import Proxied
 from tests.support.waiting import User
 

@@ -13,7 +13,7 @@ from mynode.base.errors import ConnectionFailedError, NotLeaderError, OperationR
 from mynode.base.limits import ELECTION_TICKS, TICK_MS
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 from tests.support.load import load
 

@@ -13,8 +13,8 @@ from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.protocol import ReadAsk
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import HEARTBEAT_TICKS, TICK_MS
-from mynode.node import Timing
-from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
+from mynode.server.node import Timing
+from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
 
 HEARTBEATS_S = 3 * HEARTBEAT_TICKS * TICK_MS / 1000
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value INTEGER NOT NULL)"

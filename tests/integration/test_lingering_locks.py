@@ -9,8 +9,8 @@ from mynode.actors.auxiliary.batcher import BatcherActor
 from mynode.actors.plumbing.lock_service import TICK_S
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from mynode.transactions.lock_manager import LockManager
-from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import crowd_on, watch_batches
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import User, users

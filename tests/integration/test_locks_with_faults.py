@@ -8,7 +8,7 @@ import trio
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.raft.replication import Leadership
-from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
 from tests.support.waiting import User, users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 10), (2, 20), (3, 30)"

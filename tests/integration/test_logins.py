@@ -25,11 +25,11 @@ from mynode.base.security.access import parse_target
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.scram import Verifier
 from mynode.base.sql_errors import InsufficientPrivilegeError, UndefinedObjectError
-from mynode.cluster.admin.certificates import create_ca, create_client, create_node
-from mynode.embedded import EmbeddedTransport, open_embedded
+from mynode.client.embedded import EmbeddedTransport, open_embedded
 from mynode.relation.roles import Roles
-from mynode.rpc.operator import ask_to_finish_upgrade, ask_transfer
-from mynode.rpc.watch import open_reports
+from mynode.server.rpc.operator import ask_to_finish_upgrade, ask_transfer
+from mynode.server.rpc.watch import open_reports
+from mynode.tools.cluster.admin.certificates import create_ca, create_client, create_node
 from mynode.trio import connect
 from tests.support.grpc import IndependentClient, make, serving
 from tests.support.ports import ScriptedNode

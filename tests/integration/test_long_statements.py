@@ -12,7 +12,7 @@ from mynode.base.pausing import counted_turns
 from mynode.base.sql_errors import NumericOutOfRangeError, SqlSyntaxError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.support.examples import IS_SOAK
 
 ROWS = 20_000 if IS_SOAK else 4_000

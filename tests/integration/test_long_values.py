@@ -9,7 +9,7 @@ import trio
 
 from mynode.base.limits import LONG_BYTES, MAX_TRANSACTION_BYTES
 from mynode.mvcc import keyspace
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.postgres_clients import postgres_node
 
 TEXT = 'é\t"\\,\n' + "abcdefg " * (LONG_BYTES // 8) + "\\"

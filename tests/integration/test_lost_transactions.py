@@ -5,7 +5,7 @@ from __future__ import annotations
 from trio.testing import MockClock
 
 from mynode.session.api import StatementRequest
-from mynode.verification.simulation.in_process import SqlClient
+from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.integration.test_members import cluster_of
 
 

@@ -13,11 +13,11 @@ from mynode.base.errors import MyNodeError, NotLeaderError, NotYetError, Operati
 from mynode.base.ids import NodeId
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.inspect.check import check_disk
-from mynode.node import Node
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind, MembershipChange
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.node import Node
+from mynode.tools.inspect.check import check_disk
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.load import load
 
 CHECKPOINT_INTERVAL_S = 3

@@ -7,8 +7,8 @@ from mynode.actors.plumbing.lock_service import TICK_S
 from mynode.base.ids import NO_NODE
 from mynode.client.client import open_client
 from mynode.session.relay import Holding
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from mynode.transactions.lock_manager import RECOVERY_TICKS
-from mynode.verification.simulation.in_process import LATENCY_S
 from tests.support.proxied import proxied
 from tests.support.waiting import User
 

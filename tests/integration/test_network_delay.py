@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient
 from tests.integration.test_postgres_faults import connect, server_on
 from tests.integration.test_postgres_pipelines import execute, message, parse, run
 

@@ -13,7 +13,7 @@ from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError, 
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import NotNullViolationError
 from mynode.session.api import CancelRequest, StatementRequest
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.crowd import run_all_alone
 
 CREATE = "CREATE TABLE t (id INTEGER PRIMARY KEY, value TEXT NOT NULL)"

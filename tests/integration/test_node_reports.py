@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import trio
 
-from mynode.rpc.bridge import open_bridge
-from mynode.rpc.watch import open_reports
+from mynode.server.rpc.bridge import open_bridge
+from mynode.server.rpc.watch import open_reports
 from tests.support.grpc import serving
 from tests.support.ports import STATUS, ScriptedNode
 

@@ -13,7 +13,7 @@ from mynode.base.sql_errors import InsufficientPrivilegeError, InvalidParameterV
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.mvcc.keyspace import MACHINE, NOTIFICATIONS
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.support.sql_sessions import SessionDatabase
 from tests.support.waiting import node_of
 

@@ -18,7 +18,7 @@ from mynode.base.errors import QueryCanceledError, SnapshotTooOldError
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.session.api import StatementRequest, TransactionStatus
 from mynode.storage.nodes import Epoch
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 
 VIEW_S = 20

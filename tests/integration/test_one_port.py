@@ -16,8 +16,8 @@ from grpclib.health.v1.health_grpc import HealthStub
 from grpclib.health.v1.health_pb2 import HealthCheckRequest, HealthCheckResponse
 
 from mynode.base.address import Address
-from mynode.rpc.bridge import as_asyncio, await_in_asyncio, open_bridge
-from mynode.rpc.channel import GrpcTransport
+from mynode.server.rpc.bridge import as_asyncio, await_in_asyncio, open_bridge
+from mynode.server.rpc.channel import GrpcTransport
 from tests.support.grpc import serving
 from tests.support.ports import STATUS, ScriptedNode
 
@@ -112,7 +112,7 @@ async def test_an_internal_error_ends_only_its_connection(monkeypatch: pytest.Mo
     async def fail(*_: object) -> None:
         raise KeyError("a mistake")
 
-    monkeypatch.setattr("mynode.listener.port.serve_http", fail)
+    monkeypatch.setattr("mynode.server.listener.port.serve_http", fail)
     async with serving(ScriptedNode()) as address:
         assert await say(address.port, b"GET / HTTP/1.1\r\n\r\n") == b""
         assert (await GrpcTransport(address).status()).node_id
@@ -120,9 +120,9 @@ async def test_an_internal_error_ends_only_its_connection(monkeypatch: pytest.Mo
 
 @pytest.mark.parametrize("beginning", [b"", b"\0", b"\0\0\0\x08", b"GET /health/live"])
 async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.listener.port.MAX_UNKNOWN_CONNECTIONS", 1)
-    monkeypatch.setattr("mynode.listener.port.connections_per_protocol", lambda: 1)
-    monkeypatch.setattr("mynode.listener.port.log", log := Mock())
+    monkeypatch.setattr("mynode.server.listener.port.MAX_UNKNOWN_CONNECTIONS", 1)
+    monkeypatch.setattr("mynode.server.listener.port.connections_per_protocol", lambda: 1)
+    monkeypatch.setattr("mynode.server.listener.port.log", log := Mock())
     async with serving(ScriptedNode()) as address:
         silent = [await trio.open_tcp_stream("127.0.0.1", address.port) for _ in range(3)]
         with trio.fail_after(9):  # After ten seconds, they would be closed anyway.
@@ -138,8 +138,8 @@ async def test_connections_that_say_nothing_make_room(beginning: bytes, monkeypa
 
 
 async def test_a_client_that_must_make_room_during_its_login_is_told_why(monkeypatch: pytest.MonkeyPatch) -> None:
-    monkeypatch.setattr("mynode.listener.port.MAX_UNKNOWN_CONNECTIONS", 0)
-    monkeypatch.setattr("mynode.listener.port.connections_per_protocol", lambda: 1)
+    monkeypatch.setattr("mynode.server.listener.port.MAX_UNKNOWN_CONNECTIONS", 0)
+    monkeypatch.setattr("mynode.server.listener.port.connections_per_protocol", lambda: 1)
     async with serving(ScriptedNode()) as address, await trio.open_tcp_stream("127.0.0.1", address.port) as first:
         await first.send_all(pack("!ii", 8, 80_877_103))
         assert await first.receive_some() == b"N"

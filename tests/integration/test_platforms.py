@@ -29,7 +29,7 @@ try:
     mynode.connect(f"file:{directory}")
 except mynode.Error as error:
     print(str(error).splitlines()[0])
-import mynode.shell.interactive
+import mynode.tools.shell.interactive
 
 sys.stderr = sys.stdout
 for sys.argv[1:] in (

@@ -26,9 +26,9 @@ import trio.testing
 from psycopg.types.enum import EnumInfo, register_enum
 
 from mynode.base.limits import MAX_APPEND_BYTES
-from mynode.embedded import open_embedded
-from mynode.postgres.replies import message
-from mynode.postgres.server import PostgresServer
+from mynode.client.embedded import open_embedded
+from mynode.server.postgres.replies import message
+from mynode.server.postgres.server import PostgresServer
 from tests.support.postgres_clients import in_thread, postgres_node
 
 ID = UUID("7e57ab1e-0000-4000-8000-000000000001")

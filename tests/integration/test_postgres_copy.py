@@ -10,8 +10,8 @@ import trio
 from trio.testing import wait_all_tasks_blocked
 
 from mynode.base.limits import MAX_APPEND_BYTES
-from mynode.postgres import copying, replies
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.server.postgres import copying, replies
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.integration.test_postgres_pipelines import COPY_DONE, connected, message, query, run
 from tests.integration.test_postgres_pipelines import client as client
 from tests.integration.test_postgres_pipelines import sessions as sessions

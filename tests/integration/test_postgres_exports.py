@@ -6,7 +6,7 @@ from unittest.mock import patch
 
 import pytest
 
-from mynode.postgres import stored_rows, stored_values
+from mynode.server.postgres import stored_rows, stored_values
 from tests.integration.test_postgres_lines import answer, bound, connected
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, parse, query
 

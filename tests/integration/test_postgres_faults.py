@@ -9,7 +9,7 @@ import pytest
 import trio
 
 from mynode.base.errors import NodeBusyError
-from mynode.postgres.server import PostgresServer
+from mynode.server.postgres.server import PostgresServer
 from mynode.session import group_commit
 from mynode.session.api import StatementRequest
 from mynode.sql.builtins.sleeping import Sleep

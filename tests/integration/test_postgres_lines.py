@@ -18,10 +18,10 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 from mynode.actors.sql_session import StatementRunner
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.security.certificates import Certificates
-from mynode.cluster.admin.certificates import create_ca, create_node
-from mynode.embedded import open_embedded
+from mynode.client.embedded import open_embedded
 from mynode.loop.driver import Driver
-from mynode.postgres.server import PostgresServer
+from mynode.server.postgres.server import PostgresServer
+from mynode.tools.cluster.admin.certificates import create_ca, create_node
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, run, told
 
 READY = b"Z\0\0\0\5"

@@ -17,16 +17,16 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 
 from mynode.actors.plumbing.ports import SessionPort
 from mynode.base.limits import MIB
-from mynode.embedded import open_embedded
-from mynode.postgres.client_stream import ClientStream
-from mynode.postgres.connection import PostgresConnection
-from mynode.postgres.exchange import Exchange
-from mynode.postgres.kept_memory import KeptMemory
-from mynode.postgres.portals import AHEAD_AT_MOST, Portals
-from mynode.postgres.requests import RequestReader
-from mynode.postgres.scripts import Scripts
-from mynode.postgres.server import PostgresServer
-from mynode.postgres.session import NO_TIMEOUT_MS, PostgresSession
+from mynode.client.embedded import open_embedded
+from mynode.server.postgres.client_stream import ClientStream
+from mynode.server.postgres.connection import PostgresConnection
+from mynode.server.postgres.exchange import Exchange
+from mynode.server.postgres.kept_memory import KeptMemory
+from mynode.server.postgres.portals import AHEAD_AT_MOST, Portals
+from mynode.server.postgres.requests import RequestReader
+from mynode.server.postgres.scripts import Scripts
+from mynode.server.postgres.server import PostgresServer
+from mynode.server.postgres.session import NO_TIMEOUT_MS, PostgresSession
 from mynode.session.api import StatementRequest
 from tests.support.examples import seeds
 

@@ -7,7 +7,7 @@ from random import Random
 
 import pytest
 
-from mynode.postgres.portals import Portals
+from mynode.server.postgres.portals import Portals
 from tests.integration.test_postgres_lines import CLOSE_PORTAL, answer, connected
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, query, told
 from tests.support.examples import IS_SOAK, seeds

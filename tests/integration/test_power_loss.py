@@ -10,7 +10,7 @@ import trio
 from trio.testing import MockClock
 
 from mynode.base.errors import DiskError, MyNodeError
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 
 TRANSACTIONS = 12 if IS_SOAK else 9

@@ -6,8 +6,8 @@ from trio.testing import lockstep_stream_pair
 
 from mynode.base.limits import ALL_JOURNALS_BYTES, CONNECTION_OUTBOX_PARTS
 from mynode.client import journal
-from mynode.postgres.replies import message
-from mynode.proxy.upstream import DEFAULT_ROUTE
+from mynode.client.proxy.upstream import DEFAULT_ROUTE
+from mynode.server.postgres.replies import message
 from mynode.session import notification_log
 from mynode.session.api import Move, StatementReply, StatementRequest
 from mynode.session.relay import Leave
@@ -268,7 +268,7 @@ async def test_a_client_that_leaves_frees_everything_at_once(nursery, autojump_c
 
 async def test_sessions_go_to_the_leader_until_it_is_full(nursery, autojump_clock, monkeypatch):
     async with proxied(nursery, *TABLE, route=DEFAULT_ROUTE) as it:
-        for module in ("actors.plumbing.relay", "actors.rpc_front", "node.workers.pool"):
+        for module in ("actors.plumbing.relay", "actors.rpc_front", "server.workers.pool"):
             monkeypatch.setattr(f"mynode.{module}.MAX_SESSIONS", 2)
         await trio.sleep(1)  # A worker reports ended sessions only from time to time.
         clients, leader = [await it.connect() for _ in range(4)], await it.cluster.leader()

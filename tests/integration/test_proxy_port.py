@@ -13,11 +13,11 @@ import trio
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.security.certificates import Certificates
-from mynode.cluster.admin.certificates import create_ca, create_node
-from mynode.embedded import open_embedded
-from mynode.postgres.replies import message
-from mynode.proxy.process import ProxyConfig, run_proxy
+from mynode.client.embedded import open_embedded
+from mynode.client.proxy.process import ProxyConfig, run_proxy
+from mynode.server.postgres.replies import message
 from mynode.testing.cluster import free_addresses
+from mynode.tools.cluster.admin.certificates import create_ca, create_node
 from tests.support.grpc import serving
 from tests.support.ports import ScriptedNode
 from tests.support.postgres_clients import in_thread
@@ -127,8 +127,8 @@ async def use_asyncpg(url):
 
 @pytest.mark.parametrize("is_direct", [True, False])
 async def test_a_whole_pool_connects_before_any_of_it_logs_in(tmp_path, monkeypatch, is_direct):
-    monkeypatch.setattr("mynode.listener.port.MAX_UNKNOWN_CONNECTIONS", 4)
-    for module in ("listener.port", "proxy.process"):
+    monkeypatch.setattr("mynode.server.listener.port.MAX_UNKNOWN_CONNECTIONS", 4)
+    for module in ("server.listener.port", "client.proxy.process"):
         monkeypatch.setattr(f"mynode.{module}.connections_per_protocol", lambda: 30)
     async with AsyncExitStack() as stack:
         sessions = (await stack.enter_async_context(open_embedded(tmp_path))).sessions
@@ -172,6 +172,6 @@ async def test_a_failure_before_it_serves_is_raised(monkeypatch):
     def fail():
         raise OSError("too many open files")
 
-    monkeypatch.setattr("mynode.proxy.process.connections_per_protocol", fail)
+    monkeypatch.setattr("mynode.client.proxy.process.connections_per_protocol", fail)
     with pytest.RaisesGroup(pytest.RaisesExc(OSError, match="too many open files")):
         await run_proxy(ProxyConfig(Address("127.0.0.1", 0), {}))

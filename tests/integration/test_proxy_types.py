@@ -4,8 +4,8 @@ import psycopg
 import pytest
 import trio
 
-from mynode.embedded import open_embedded
-from mynode.proxy.process import ProxyConfig, run_proxy
+from mynode.client.embedded import open_embedded
+from mynode.client.proxy.process import ProxyConfig, run_proxy
 from mynode.relation.records import StoredRows, decode_records
 from mynode.testing.cluster import free_addresses
 from mynode.values.packing import pack

@@ -12,7 +12,7 @@ from mynode.base.sql_errors import ActiveTransactionError, SerializationFailureE
 from mynode.mvcc import keyspace
 from mynode.mvcc.events import Events
 from mynode.mvcc.slots import Recording, all_slots, slot_key
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CREATE = "SELECT pg_create_logical_replication_slot('s', 'test_decoding')"
 WORK_BYTES = 8_192

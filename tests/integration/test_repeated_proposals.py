@@ -9,7 +9,7 @@ from mynode.base.errors import OutcomeUnknownError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.machine.machine import Machine
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.waiting import users
 
 FAMILY = (

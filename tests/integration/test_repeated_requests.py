@@ -11,8 +11,8 @@ from mynode.base.errors import ConnectionFailedError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.relation.counter_records import ReturnNumbers
-from mynode.verification.simulation import in_process
-from mynode.verification.simulation.in_process import LATENCY_S
+from mynode.tools.verification.simulation import in_process
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from tests.support.waiting import unpin, users
 
 

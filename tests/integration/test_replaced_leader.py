@@ -11,9 +11,9 @@ from mynode.actors.shared.term_checks import TermChecks
 from mynode.base.errors import MyNodeError
 from mynode.base.pausing import counted_turns
 from mynode.session.explicit import ExplicitTransactions
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.transactions.coordinator import Coordinator
 from mynode.transactions.unconfirmed import Unconfirmed
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.planted import plant
 
 BEGIN = "BEGIN ISOLATION LEVEL READ COMMITTED"

@@ -10,7 +10,7 @@ from mynode.base import tape
 from mynode.base.sql_errors import SqlError
 from mynode.client import journal
 from mynode.machine.machine import Machine
-from mynode.postgres.replies import message
+from mynode.server.postgres.replies import message
 from mynode.session.backends import Backends
 from tests.integration.test_lasting_client import roaming
 from tests.support.proxied import proxied

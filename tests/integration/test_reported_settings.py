@@ -4,7 +4,7 @@ from random import Random
 
 import pytest
 
-from mynode.postgres.server import PostgresServer
+from mynode.server.postgres.server import PostgresServer
 from tests.support.proxied import proxied
 
 USUAL = '"$user", public'

@@ -4,7 +4,7 @@ import pytest
 import trio
 
 from mynode.base.errors import MyNodeError
-from mynode.verification.simulation.in_process import SqlClient
+from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.support.waiting import users
 
 WEAKER = ["read committed", "repeatable read"]

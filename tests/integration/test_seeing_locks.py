@@ -8,9 +8,9 @@ from trio.testing import memory_stream_pair
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.console import overview
-from mynode.postgres.requests import CANCEL
-from mynode.postgres.server import PostgresServer
+from mynode.server.postgres.requests import CANCEL
+from mynode.server.postgres.server import PostgresServer
+from mynode.tools.console import overview
 from mynode.transactions import lock_report
 from tests.support.waiting import users
 

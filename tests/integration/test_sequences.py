@@ -9,8 +9,8 @@ import mynode
 from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
-from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_messages
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.crowd import run_all_alone
 from tests.support.examples import IS_SOAK
 

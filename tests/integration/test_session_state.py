@@ -22,7 +22,7 @@ from mynode.base.sql_errors import (
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 @asynccontextmanager

@@ -10,7 +10,7 @@ from mynode.actors.plumbing.connection import REFUSALS
 from mynode.actors.protocol import FRONT_REQUESTS
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 def select_1(session_id: bytes, sequence: int) -> StatementRequest:

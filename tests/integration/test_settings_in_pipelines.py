@@ -5,7 +5,7 @@ from struct import pack
 
 import pytest
 
-from mynode.postgres.server import PostgresServer
+from mynode.server.postgres.server import PostgresServer
 from tests.integration.test_postgres_pipelines import SYNC, execute, go_on, message, parse, run
 from tests.support.proxied import proxied
 

@@ -14,7 +14,7 @@ import trio
 import mynode
 import mynode.trio
 from mynode.base.errors import DiskError
-from mynode.node import Node
+from mynode.server.node import Node
 from mynode.storage.data_directory import DataDirectory
 
 
@@ -128,7 +128,7 @@ async def test_a_failure_of_the_node_reaches_every_client(tmp_path, monkeypatch)
                 await trio.sleep_forever()
 
     monkeypatch.setattr(Node, "run", run_until_it_fails)
-    monkeypatch.setattr("mynode.embedded.node.STOP_TIMEOUT_S", 0)
+    monkeypatch.setattr("mynode.client.embedded.node.STOP_TIMEOUT_S", 0)
     async with trio.open_nursery() as nursery:
         await nursery.start(use)
         await nursery.start(use)

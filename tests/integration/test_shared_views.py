@@ -9,7 +9,7 @@ import trio
 
 from mynode.session.api import CancelRequest
 from mynode.session.runner import Runner
-from mynode.verification.simulation.in_process import LATENCY_S
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 
 short = pytest.fixture(watch_batches, autouse=True, name="short")

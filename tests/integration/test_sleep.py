@@ -8,7 +8,7 @@ import trio
 from mynode.base.errors import QueryCanceledError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 async def test_sleeping(nursery, autojump_clock):

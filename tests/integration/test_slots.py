@@ -8,7 +8,7 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.slots import all_slots, current_position
 from mynode.relation.database_names import database_ids
 from mynode.sql.builtins.slots import Creator
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 @pytest.fixture

@@ -21,10 +21,10 @@ from mynode.base.errors import (
 from mynode.base.ids import NodeId
 from mynode.base.limits import TICK_MS
 from mynode.base.sql_errors import UniqueViolationError
-from mynode.inspect.check import check_disk
 from mynode.session.api import Row
 from mynode.storage.incoming_snapshot import INSTALL_NAME, is_part
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.inspect.check import check_disk
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 
 CHECKPOINT_ENTRIES = 20

@@ -9,7 +9,6 @@ import trio
 
 from mynode.actors.auxiliary import counts_keeper
 from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
-from mynode.backup.extraction import Extraction
 from mynode.base.errors import SnapshotTooOldError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import ActiveTransactionError, InsufficientPrivilegeError, UndefinedTableError
@@ -18,7 +17,8 @@ from mynode.mvcc.history import oldest_version
 from mynode.mvcc.keyspace import CATALOG, ROWS
 from mynode.mvcc.retention import retention_of
 from mynode.relation.catalog import Catalog
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.backup.extraction import Extraction
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 DISCARD = "VACUUM (FULL, DISCARD_HISTORY)"
 LOAD = "INSERT INTO t SELECT g, repeat('x', 100000) FROM generate_series(1, 50) g"

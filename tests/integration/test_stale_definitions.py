@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.verification.simulation.in_process import LATENCY_S, SqlClient
+from mynode.tools.verification.simulation.in_process import LATENCY_S, SqlClient
 from tests.support.waiting import users
 
 BASE = (

@@ -10,10 +10,10 @@ from mynode.actors.plumbing.logins import Logins
 from mynode.base.disk.ballast import BALLAST_FILE
 from mynode.base.errors import DiskError, NoQuorumError
 from mynode.base.limits import KIB, MIB
-from mynode.inspect.check import check_disk
-from mynode.node import NodeFiles
+from mynode.server.node import NodeFiles
 from mynode.storage.starting_over import FORMER_LOG_FILE
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.inspect.check import check_disk
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 DISK_BYTES = 6 * MIB
 ROWS = 36

@@ -19,18 +19,18 @@ from mynode.base.errors import ConnectionFailedError, NodeRefusedError
 from mynode.base.security.cluster_token import PROOF, ClusterToken, Greeting
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.raft.messages import TimeoutNow
-from mynode.rpc import guard, http2
-from mynode.rpc.batches import pack_batches
-from mynode.rpc.bridge import as_asyncio, await_in_asyncio, in_asyncio
-from mynode.rpc.call import open_channel
-from mynode.rpc.channel import GrpcTransport
-from mynode.rpc.generated.mynode import v1
-from mynode.rpc.http2 import BoundedChannel, BoundedProtocol
-from mynode.rpc.methods import GREET, PEER_STREAM, REMOVE_MEMBER, Method
-from mynode.rpc.operator import ask_change, ask_transfer
-from mynode.rpc.peer import GrpcPeerTransport
-from mynode.rpc.peer_codec import encode_peer_messages
-from mynode.rpc.protobuf import MessageCodec, ProtoMessage
+from mynode.server.rpc import guard, http2
+from mynode.server.rpc.batches import pack_batches
+from mynode.server.rpc.bridge import as_asyncio, await_in_asyncio, in_asyncio
+from mynode.server.rpc.call import open_channel
+from mynode.server.rpc.channel import GrpcTransport
+from mynode.server.rpc.generated.mynode import v1
+from mynode.server.rpc.http2 import BoundedChannel, BoundedProtocol
+from mynode.server.rpc.methods import GREET, PEER_STREAM, REMOVE_MEMBER, Method
+from mynode.server.rpc.operator import ask_change, ask_transfer
+from mynode.server.rpc.peer import GrpcPeerTransport
+from mynode.server.rpc.peer_codec import encode_peer_messages
+from mynode.server.rpc.protobuf import MessageCodec, ProtoMessage
 from tests.support.grpc import IDENTITY, TOKEN, serving
 from tests.support.ports import ScriptedNode
 

@@ -5,9 +5,9 @@ from __future__ import annotations
 import trio
 from trio.testing import MockClock
 
-from mynode.node.node import Node
 from mynode.relation.temporary import temporary_schemas
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.node.node import Node
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INTERVAL_S = 5
 

@@ -11,10 +11,10 @@ from structlog.testing import capture_logs
 from trio.testing import MockClock
 
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.observability import spans
+from mynode.server.observability import spans
 from mynode.session.api import Row
 from mynode.session.tracing import EXPLANATIONS, Point
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 
 async def steps_of(client: SqlClient, sql: str) -> list[Row]:

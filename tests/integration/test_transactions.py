@@ -24,7 +24,7 @@ from mynode.client.client import Client, open_client
 from mynode.client.lasting import SILENT_HINT
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK
 from tests.support.waiting import node_of
 

@@ -15,7 +15,7 @@ from mynode.client.options import ClientOptions
 from mynode.client.session import Session
 from mynode.client.statement_kind import StatementKind
 from mynode.session.api import TransactionStatus
-from mynode.verification.simulation.in_process import LATENCY_S, InProcessCluster
+from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster
 
 STATEMENTS = {
     StatementKind.COMMIT: "COMMIT",

@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.verification.simulation.in_process import SqlClient
+from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.support.waiting import users
 
 TABLE = "CREATE TABLE t (id INTEGER PRIMARY KEY, n INTEGER)", "INSERT INTO t VALUES (1, 0), (2, 0)"

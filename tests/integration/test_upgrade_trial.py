@@ -16,7 +16,7 @@ from mynode.mvcc.keyspace import TRIAL
 from mynode.mvcc.trial import BEGINNING, Trial, trial_of
 from mynode.raft.membership import ChangeKind, MembershipChange
 from mynode.storage.data_directory import claim, required_format
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_cluster_version import greet, records, restart, store
 from tests.integration.test_wrong_clocks import lead
 from tests.support.trials import founded_by_release

@@ -13,9 +13,9 @@ from urllib.request import urlopen
 import psycopg
 import pytest
 
-from mynode.cluster.admin.advise import show_advice
-from mynode.postgres.copying import ROWS_AT_ONCE
+from mynode.server.postgres.copying import ROWS_AT_ONCE
 from mynode.testing.database import running_node
+from mynode.tools.cluster.admin.advise import show_advice
 from tests.support import forked_nodes
 
 

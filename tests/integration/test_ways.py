@@ -8,7 +8,7 @@ import trio
 
 from mynode.actors.plumbing.state_access import StateAccess
 from mynode.session.api import CancelRequest
-from mynode.verification.simulation.in_process import LATENCY_S
+from mynode.tools.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches
 from tests.support.rows_read import rows_read
 

@@ -1,6 +1,6 @@
 """A node with workers, as tasks in virtual time: users see one node, and a worker's faults stay its own.
 
-`BUGS` has a planted bug for each invariant of `mynode.node.workers`, and the test that must notice it.
+`BUGS` has a planted bug for each invariant of `mynode.server.workers`, and the test that must notice it.
 """
 
 import gc
@@ -16,20 +16,20 @@ from trio.testing import MockClock
 
 from mynode.actors.plumbing.mailbox import Reply
 from mynode.base.errors import CorruptionError, OutcomeUnknownError
+from mynode.client.proxy import Route, open_proxy
 from mynode.machine.commands import EndIdsCommand
 from mynode.mvcc.taken_ids import taken_in
-from mynode.node.workers import supervisor
-from mynode.node.workers.branches import Router
-from mynode.node.workers.deputy import Deputy
-from mynode.node.workers.link import Link
-from mynode.node.workers.pool import Pool
-from mynode.node.workers.uplink import Uplink
-from mynode.node.workers.worker import Worker
-from mynode.proxy import Route, open_proxy
+from mynode.server.workers import supervisor
+from mynode.server.workers.branches import Router
+from mynode.server.workers.deputy import Deputy
+from mynode.server.workers.link import Link
+from mynode.server.workers.pool import Pool
+from mynode.server.workers.uplink import Uplink
+from mynode.server.workers.worker import Worker
 from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES
-from mynode.verification.simulation.in_process import WORKER_HANG_S, InProcessCluster, SqlClient
-from mynode.verification.simulation.main import deterministic_scheduling
-from mynode.verification.simulation.workers import WorkerTask
+from mynode.tools.verification.simulation.in_process import WORKER_HANG_S, InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.main import deterministic_scheduling
+from mynode.tools.verification.simulation.workers import WorkerTask
 from tests.support.planted import plant
 from tests.support.proxied import Client, Proxied
 

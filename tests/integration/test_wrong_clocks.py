@@ -12,7 +12,7 @@ from trio.testing import MockClock
 
 from mynode.base.errors import NoQuorumError
 from mynode.base.ids import NodeId
-from mynode.verification.simulation.in_process import InProcessCluster, NodeClock, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, NodeClock, SqlClient
 
 HOUR_S = 3600.0
 START_S = 1_700_000_000.0

@@ -9,12 +9,12 @@ from random import Random
 
 import pytest
 
-from mynode.backup import extraction
-from mynode.backup.chain import known_ranges, open_backups
-from mynode.backup.encryption import file_key
-from mynode.backup.extraction import Extraction, KnownRanges
-from mynode.backup.format import FORMAT, MAGIC, FileEncoder, Title, encode_block, read_blocks
 from mynode.base.errors import ConfigError, CorruptionError
+from mynode.server.backup import extraction
+from mynode.server.backup.chain import known_ranges, open_backups
+from mynode.server.backup.encryption import file_key
+from mynode.server.backup.extraction import Extraction, KnownRanges
+from mynode.server.backup.format import FORMAT, MAGIC, FileEncoder, Title, encode_block, read_blocks
 from mynode.storage.tree import Tree
 from tests.support.examples import seeds
 

@@ -7,9 +7,9 @@ import pytest
 
 from mynode.base.sql_errors import SqlError
 from mynode.relation import pgoutput
-from mynode.verification.checkers.copies import Copy
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
-from mynode.verification.workloads.changes import REFERENCES, UNIQUE, Reshuffles
+from mynode.tools.verification.checkers.copies import Copy
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.workloads.changes import REFERENCES, UNIQUE, Reshuffles
 from tests.support.examples import IS_SOAK, seeds
 from tests.support.format_4 import commit_without_events
 

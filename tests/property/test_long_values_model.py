@@ -16,8 +16,8 @@ from mynode.relation import long_values
 from mynode.relation.index_check import check_indexes
 from mynode.relation.keys import is_long_value
 from mynode.storage.tree import Tree
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.values.text import format_text
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import IS_SOAK, seeds
 from tests.support.vectors import vectors_everywhere
 

@@ -39,27 +39,27 @@ from mynode.machine.staging import Staging
 from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
-from mynode.node.workers.branches import Router
-from mynode.node.workers.deputy import Deputy
-from mynode.node.workers.feed import Feed
-from mynode.node.workers.follower import Follower
-from mynode.node.workers.uplink import Uplink
-from mynode.node.workers.worker import Worker
-from mynode.postgres.connection import PostgresConnection
-from mynode.postgres.session import PostgresSession
+from mynode.server.postgres.connection import PostgresConnection
+from mynode.server.postgres.session import PostgresSession
+from mynode.server.workers.branches import Router
+from mynode.server.workers.deputy import Deputy
+from mynode.server.workers.feed import Feed
+from mynode.server.workers.follower import Follower
+from mynode.server.workers.uplink import Uplink
+from mynode.server.workers.worker import Worker
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch
 from mynode.session.data import SessionData
 from mynode.session.listeners import Listener, Listeners
 from mynode.storage.pages.checkpoint import PageCheckpoint
 from mynode.storage.raft_log.log import RaftLog
+from mynode.tools.verification.simulation.main import EVERYTHING, Focus, SimulationFailed, simulate
 from mynode.transactions.advisory import AdvisoryLocks
 from mynode.transactions.coordinator import Coordinator
 from mynode.transactions.gate import Unapplied
 from mynode.transactions.lock_client import LockClient
 from mynode.transactions.lock_manager import LockManager
 from mynode.transactions.lock_table import LockTable
-from mynode.verification.simulation.main import EVERYTHING, Focus, SimulationFailed, simulate
 from tests.support.examples import IS_SOAK
 from tests.support.planted import plant
 
@@ -115,7 +115,7 @@ BUGS = {
         Bug("a checkpoint points to pages that are not durable", PageCheckpoint, "commit", "self._file.sync()", "pass"),
         Bug("a term or vote is not written", RaftLog, "_encode", "persist.hard_state is not None", "False"),
     ],
-    "workers": [  # in the order of the invariants of `mynode.node.workers`
+    "workers": [  # in the order of the invariants of `mynode.server.workers`
         Bug(
             "a worker's new tree lacks the entries after its checkpoint",
             Follower,

@@ -17,10 +17,10 @@ import pytest
 import mynode.machine.machine
 from mynode.machine.machine import Machine
 from mynode.session.batch import Batch
-from mynode.verification.checkers.linearizable import Kind, Operation, is_linearizable
-from mynode.verification.checkers.tenures import Tenure, check_tenures
-from mynode.verification.simulation.main import EVERYTHING, Focus, run_simulations, simulate
-from mynode.verification.workloads.holders import HOLDERS
+from mynode.tools.verification.checkers.linearizable import Kind, Operation, is_linearizable
+from mynode.tools.verification.checkers.tenures import Tenure, check_tenures
+from mynode.tools.verification.simulation.main import EVERYTHING, Focus, run_simulations, simulate
+from mynode.tools.verification.workloads.holders import HOLDERS
 from tests.support.examples import seeds
 
 STEPS = 6

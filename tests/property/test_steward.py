@@ -15,7 +15,7 @@ from mynode.base.security.authority import Key
 from mynode.base.security.keyring import KEY_FILE, ROSTER_FILE, Keyring, first_roster
 from mynode.mvcc.roster import roster_of
 from mynode.raft.membership import ChangeKind, MembershipChange
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import seeds
 
 

@@ -14,18 +14,18 @@ import pytest
 import trio
 
 import mynode
-from mynode.backup.continuous.archive import open_archive
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError
-from mynode.cluster.admin.continuous import verify
-from mynode.cluster.admin.restore import restore
-from mynode.inspect.check import run_check
-from mynode.inspect.dump import run_dump
-from mynode.inspect.repair import run_repair
 from mynode.machine.machine import Machine
 from mynode.mvcc import keyspace
-from mynode.node.files import NodeFiles
+from mynode.server.backup.continuous.archive import open_archive
+from mynode.server.node.files import NodeFiles
 from mynode.testing.database import running_node
+from mynode.tools.cluster.admin.continuous import verify
+from mynode.tools.cluster.admin.restore import restore
+from mynode.tools.inspect.check import run_check
+from mynode.tools.inspect.dump import run_dump
+from mynode.tools.inspect.repair import run_repair
 from mynode.upgrade.utc_times import with_utc_times
 from tests.support.launched import launched
 from tests.support.release_scripts import answers
@@ -147,7 +147,9 @@ def test_the_history(release: str, name: str, tmp_path: Path, monkeypatch: pytes
     """The node's clock is set back to the day of the files, or their history would expire."""
     with tarfile.open(HERE / release / "files.tar.xz") as archive:
         age = datetime.now(UTC) - datetime.fromtimestamp(max(member.mtime for member in archive), UTC)
-    monkeypatch.setattr("mynode.node.surroundings.datetime", SimpleNamespace(now=lambda zone: datetime.now(zone) - age))
+    monkeypatch.setattr(
+        "mynode.server.node.surroundings.datetime", SimpleNamespace(now=lambda zone: datetime.now(zone) - age)
+    )
     with closing(mynode.connect(f"file:{unpacked(release, name, tmp_path)}", autocommit=True)) as old:
         cursor = old.cursor()
 

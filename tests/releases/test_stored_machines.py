@@ -13,12 +13,12 @@ from pathlib import Path
 
 import pytest
 
-from mynode.backup.continuous.archive import open_archive
 from mynode.base.address import Address
-from mynode.cluster.admin.continuous import verify
-from mynode.cluster.admin.restore import restore
-from mynode.cluster.setup.home import Home
+from mynode.server.backup.continuous.archive import open_archive
 from mynode.testing.cluster import free_addresses
+from mynode.tools.cluster.admin.continuous import verify
+from mynode.tools.cluster.admin.restore import restore
+from mynode.tools.cluster.setup.home import Home
 from tests.releases.test_stored_files import WITH_MACHINES, contents, unpacked
 from tests.support.source_server import eventually, run
 

@@ -16,7 +16,7 @@ from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, OpenSession, T
 from mynode.actors.sql_session import StatementRunner
 from mynode.base.pausing import Pause, counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 INSERT = "INSERT INTO t VALUES (?, 0)"
 COUNT = "SELECT count(*) FROM t"

@@ -23,12 +23,12 @@ import trio
 import mynode.trio
 from mynode.base.address import Address
 from mynode.base.ids import NodeId
-from mynode.cluster.directory import ClusterPlan, write_node_configs
-from mynode.cluster.launcher import node_command, node_environment
-from mynode.node import running
-from mynode.node.workers.pool import WorkerSetup
+from mynode.server.node import running
+from mynode.server.workers.pool import WorkerSetup
 from mynode.testing import cluster
 from mynode.testing.cluster import RealCluster
+from mynode.tools.cluster.directory import ClusterPlan, write_node_configs
+from mynode.tools.cluster.launcher import node_command, node_environment
 from tests.support.examples import IS_SOAK
 
 NODES = 5 if IS_SOAK else 3
@@ -76,7 +76,7 @@ class ForkedProcess:
 def _run_mynode(
     arguments: list[str], environment: dict[str, str], stdin: Connection, output: Path | Connection
 ) -> None:
-    from mynode import cli
+    from mynode.tools import cli
 
     os.setsid()
     os.environ.clear()

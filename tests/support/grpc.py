@@ -55,8 +55,8 @@ async def serving(
 
     `sessions`: whose answers to SQL it gives instead of scripted ones.
     """
-    from mynode.listener.port import serve
-    from mynode.rpc.bridge import open_bridge
+    from mynode.server.listener.port import serve
+    from mynode.server.rpc.bridge import open_bridge
 
     async def start(task_status: trio.TaskStatus[Address]) -> None:
         serve_here = partial(serve, address=address, identity=IDENTITY, token=token, task_status=task_status)

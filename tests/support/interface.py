@@ -22,10 +22,10 @@ import typer
 from google.protobuf.descriptor_pb2 import FileDescriptorProto
 
 import mynode
-from mynode.cli.subcommands import app
 from mynode.config import NodeConfig
-from mynode.rpc.generated.descriptors import FILES
+from mynode.server.rpc.generated.descriptors import FILES
 from mynode.testing.database import running_node
+from mynode.tools.cli.subcommands import app
 
 REQUIRES = " requires:"
 _MODULES = (

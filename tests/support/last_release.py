@@ -6,7 +6,7 @@ from pathlib import Path
 import pytest
 import trio
 
-from mynode.cluster.launcher import node_command, node_environment
+from mynode.tools.cluster.launcher import node_command, node_environment
 from tests.support.forked_nodes import open_node
 
 RELEASE = Path(__file__).parents[2] / ".venv-release"

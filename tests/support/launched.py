@@ -15,8 +15,8 @@ import trio
 
 from mynode.base.address import Address
 from mynode.base.errors import AddressInUseError
-from mynode.cluster.directory import check_addresses_free, local_members
 from mynode.testing.cluster import NodeProcess, free_addresses
+from mynode.tools.cluster.directory import check_addresses_free, local_members
 from tests.support.forked_nodes import ForkedProcess
 
 TIMEOUT_S = 90

@@ -15,7 +15,7 @@ from collections.abc import Sequence
 from pathlib import Path
 from typing import Final
 
-from mynode.verification.torture.network import open_network
+from mynode.tools.verification.torture.network import open_network
 
 type Step = tuple[Sequence[str], str]
 """The machines that run a command at the same time, and the command."""

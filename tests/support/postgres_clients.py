@@ -10,8 +10,8 @@ from random import Random
 
 import trio
 
-from mynode.embedded import open_embedded
-from mynode.postgres.server import PostgresServer
+from mynode.client.embedded import open_embedded
+from mynode.server.postgres.server import PostgresServer
 
 
 @asynccontextmanager

@@ -14,9 +14,9 @@ from random import Random
 
 import trio
 
-from mynode.verification.workloads.basic import SchemaChanges
-from mynode.verification.workloads.changes import Reshuffles
-from mynode.verification.workloads.clients import BY_NAME, Clients, choose_workloads
+from mynode.tools.verification.workloads.basic import SchemaChanges
+from mynode.tools.verification.workloads.changes import Reshuffles
+from mynode.tools.verification.workloads.clients import BY_NAME, Clients, choose_workloads
 from tests.support.postgres_comparison import own_postgres
 
 CLIENTS = 10

@@ -7,9 +7,9 @@ from random import Random
 import trio
 from trio.testing import memory_stream_pair
 
-from mynode.postgres.replies import message
-from mynode.proxy import Route, open_proxy
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.client.proxy import Route, open_proxy
+from mynode.server.postgres.replies import message
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 from tests.support.waiting import User
 
 

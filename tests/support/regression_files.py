@@ -33,7 +33,7 @@ from pathlib import Path
 
 import psycopg
 
-from mynode.postgres.formats import shape
+from mynode.server.postgres.formats import shape
 from tests.support.postgres_comparison import own_postgres
 from tests.support.sql_sessions import SessionDatabase
 

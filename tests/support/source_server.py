@@ -15,8 +15,8 @@ from typing import Any
 
 import psycopg
 
-from mynode.cluster.admin.certificates import create_ca, create_node
 from mynode.testing.cluster import free_addresses
+from mynode.tools.cluster.admin.certificates import create_ca, create_node
 
 PATIENCE_S = 60
 _ACCESS = "host all postgres 127.0.0.1/32 trust\nhostssl all all 127.0.0.1/32 scram-sha-256\n"

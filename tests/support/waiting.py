@@ -10,7 +10,7 @@ from mynode.base.errors import MyNodeError
 from mynode.client.client import open_client
 from mynode.client.lasting import Mobility
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 def unpin(session):

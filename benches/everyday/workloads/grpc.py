@@ -8,7 +8,7 @@ lazy import grpc
 
 from benches.everyday.data import JOURNAL_SUMMARY, journal, keys, shop
 from benches.everyday.system import System
-lazy from mynode.rpc.generated.mynode.v1 import ExecuteRequest, ExecuteResponse, Value
+lazy from mynode.server.rpc.generated.mynode.v1 import ExecuteRequest, ExecuteResponse, Value
 
 
 def read_by_key(db: System) -> None:

@@ -7,7 +7,7 @@ on the search path that fit better than the built-in ones, and can store default
 |---------------------------------------|-----------------------------------------------|
 | a node's jobs                         | `actors.plumbing.own_statements.OwnSession`   |
 | commands with MyNode's own client     | `client.own_sessions.own_session`             |
-| import, undo and restore-database     | `importer.servers.connect`                    |
+| import, undo and restore-database     | `tools.importer.servers.connect`                    |
 | the subscriber, on its source         | `actors.subscriber.publisher.publisher_of`    |
 
 No path protects against an owner's casts, checks, triggers and views. So these sessions cast no value of a user's

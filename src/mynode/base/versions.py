@@ -11,7 +11,7 @@
 |        |         | replicas in the configuration (`raft.membership`)                                            |
 |        |         | bound definitions; ids of views; slots of labels and attributes                              |
 |        |         | replication slots and the journal (`mvcc.journal`)                                           |
-|        |         | the record of the continuous backup (`backup.continuous.standing`)                           |
+|        |         | the record of the continuous backup (`server.backup.continuous.standing`)                    |
 |        |         | rules of collations for ICU and libc; locales of databases                                   |
 |        |         | subscriptions and their progress                                                             |
 |        |         | NOT NULL with names, NOT ENFORCED, temporal keys, virtual columns, identities of partitions  |
@@ -29,8 +29,8 @@
 |        |         | the events of commits (`mvcc.events`), and slots that need them                              |
 |        |         | requests for the counts of statements and tables (`sql.runtime.counts`)                      |
 | 6      | 0.6.0   | the cluster's format in the identity of a data directory (`storage.data_directory`)          |
-|        |         | encrypted backup files (`backup.encryption`)                                                 |
-|        |         | the mark of the format in backups (`backup.format`, `backup.continuous.sealing`)             |
+|        |         | encrypted backup files (`server.backup.encryption`)                                          |
+|        |         | the mark of the format in backups (`server.backup.format` and `continuous.sealing`)          |
 |        |         | the columns in INCLUDE of a primary key                                                      |
 
 A node opens the data of every format. It talks only to nodes of `FORMAT` and `PREVIOUS_FORMAT`, so it can always write

@@ -8,8 +8,8 @@ from contextlib import asynccontextmanager
 from mynode.base.address import Address
 from mynode.base.security.access import Access, Target
 from mynode.client.transport import Transport
-from mynode.rpc.bridge import open_bridge
-from mynode.rpc.channel import GrpcTransport
+from mynode.server.rpc.bridge import open_bridge
+from mynode.server.rpc.channel import GrpcTransport
 
 
 def transport_to(access: Access, address: str) -> Transport:

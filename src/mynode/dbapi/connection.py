@@ -19,7 +19,7 @@ from mynode.dbapi.cursor import Cursor
 from mynode.session.api import TransactionStatus
 from mynode.session.signals import Notification
 lazy from mynode import trio as mynode_trio
-lazy from mynode.embedded.hosts import check_may_block
+lazy from mynode.client.embedded.hosts import check_may_block
 
 
 def connect(

@@ -23,9 +23,9 @@ from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.dbapi.errors import translated_errors
 lazy from mynode.base.disk import durable
-lazy from mynode.embedded.hosts import check_may_block
-lazy from mynode.embedded.port import open_port
-lazy from mynode.embedded.share import open_share
+lazy from mynode.client.embedded.hosts import check_may_block
+lazy from mynode.client.embedded.port import open_port
+lazy from mynode.client.embedded.share import open_share
 
 _URL_FILE: Final = "url"
 

@@ -40,7 +40,7 @@ ROSTER: Final = INHERITED_END + b"r"
 TRIAL: Final = INHERITED_END + b"t"
 """A single record; see `mvcc.trial`."""
 BACKUP: Final = b"\xed"
-"""A single record; see `backup.continuous.standing`."""
+"""A single record; see `server.backup.continuous.standing`."""
 UNSTORED: Final = b"\xee"
 """From here on, the writes of transactions do not enter the tree. Only the journal keeps them."""
 STATEMENTS: Final = UNSTORED

@@ -27,7 +27,7 @@ says, however late, can be mistaken for a member's (RethinkDB lost updates that 
 
 A member's incarnation is recorded when the member first introduces itself, and never changes. A node that returns with
 another incarnation has lost its data directory, and with it its votes and acknowledged entries; it could vote twice in
-one term. The other nodes refuse it (`mynode.node`), as they refuse a removed node.
+one term. The other nodes refuse it (`mynode.server.node`), as they refuse a removed node.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
 Each message is a frozen class of the closed union `Message`. Sender and receiver are named beside the message, in
 `events.Receive` and `effects.Send`. No voter sends a message with term 0. The tags and the order of the fields
-are those on the wire (`mynode.rpc.raft_codec`).
+are those on the wire (`mynode.server.rpc.raft_codec`).
 """
 
 from __future__ import annotations

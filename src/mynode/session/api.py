@@ -168,7 +168,7 @@ def short_id(session: SessionId) -> str:
 
 
 class ProtocolNames(Protocol):
-    """The prepared statements and the portals of a client of PostgreSQL's protocol; see `postgres.names`.
+    """The prepared statements and the portals of a client of PostgreSQL's protocol; see `server.postgres.names`.
 
     Attributes:
         binds: how many portals it has ever bound.

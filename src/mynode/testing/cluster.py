@@ -25,10 +25,10 @@ from mynode.base.address import Address
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant
 from mynode.client.status import StatusReport
-from mynode.cluster.directory import ClusterPlan, write_joining_config, write_node_configs
-from mynode.cluster.launcher import node_command, node_environment
-from mynode.cluster.survey import survey, wait_for_leader
 from mynode.testing.ports import free_addresses as free_addresses
+from mynode.tools.cluster.directory import ClusterPlan, write_joining_config, write_node_configs
+from mynode.tools.cluster.launcher import node_command, node_environment
+from mynode.tools.cluster.survey import survey, wait_for_leader
 
 START_TIMEOUT_S = 90
 _POLL_INTERVAL_S = 0.05

@@ -27,13 +27,13 @@ from typing import Final
 
 from mynode.base.process.exit_codes import EXIT_FAILED
 from mynode.base.process.imports import without_package
-lazy from mynode.cluster.directory import ClusterPlan, write_node_configs
-lazy from mynode.cluster.launcher import NODE_VARIABLES
-lazy from mynode.cluster.node_process import import_everything, run_node_process
 lazy from mynode.config import load_config
 lazy from mynode.testing.ports import free_addresses
+lazy from mynode.tools.cluster.directory import ClusterPlan, write_node_configs
+lazy from mynode.tools.cluster.launcher import NODE_VARIABLES
+lazy from mynode.tools.cluster.node_process import import_everything, run_node_process
 
-_FOR_EACH_START: Final = ("mynode.node.running", "structlog", "encodings.idna")
+_FOR_EACH_START: Final = ("mynode.server.node.running", "structlog", "encodings.idna")
 """Each fork would import these again."""
 
 

@@ -6,7 +6,7 @@ import sys
 
 import pytest
 
-from mynode.verification.torture.main import _clock_library
+from mynode.tools.verification.torture.main import _clock_library
 
 PROGRAM = """
 import mmap

@@ -10,12 +10,12 @@ from trio.testing import MockClock
 
 from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import DivisionByZeroError, SerializationFailureError
-from mynode.bench import workload as workloads
-from mynode.bench.runner import Runner, Tally
-from mynode.bench.workload import VerificationError, Workload, WriteWorkload
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
 from mynode.client.session import Session
+from mynode.tools.bench import workload as workloads
+from mynode.tools.bench.runner import Runner, Tally
+from mynode.tools.bench.workload import VerificationError, Workload, WriteWorkload
 from tests.support.fake_nodes import FakeCluster
 
 

@@ -10,12 +10,12 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.bench.runner import Runner, Tally
-from mynode.bench.shared_rows import IncrementWorkload, TransferWorkload
-from mynode.bench.workload import VerificationError, Workload
 from mynode.client.client import Client, open_client
 from mynode.client.options import ClientOptions
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.bench.runner import Runner, Tally
+from mynode.tools.bench.shared_rows import IncrementWorkload, TransferWorkload
+from mynode.tools.bench.workload import VerificationError, Workload
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 @asynccontextmanager

@@ -3,7 +3,7 @@ from __future__ import annotations
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.bench.statistics import Histogram
+from mynode.tools.bench.statistics import Histogram
 
 latencies = st.lists(st.floats(min_value=1e-6, max_value=1e4), min_size=1, max_size=200)
 

@@ -9,9 +9,10 @@ from pathlib import Path
 
 import pytest
 
-from mynode import __version__, cli
+from mynode import __version__
 from mynode.base.errors import InvariantViolation, NoQuorumError
-from mynode.cli import subcommands
+from mynode.tools import cli
+from mynode.tools.cli import subcommands
 
 Mynode = Callable[..., tuple[int, str, str]]
 

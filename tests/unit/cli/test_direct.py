@@ -6,7 +6,7 @@ import inspect
 
 import pytest
 
-from mynode.cli import direct, subcommands
+from mynode.tools.cli import direct, subcommands
 
 
 @pytest.mark.parametrize(

@@ -11,7 +11,7 @@ from typing import Any, Literal, get_args, get_origin, get_type_hints
 import typer
 
 from mynode.base.process import exit_codes
-from mynode.cli.subcommands import app
+from mynode.tools.cli.subcommands import app
 
 REFERENCE = Path(__file__).parents[3] / "docs" / "commands.md"
 HEADING = "## Commands\n"

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode import cli
+from mynode.tools import cli
 
 Run = Callable[..., tuple[int, str, str]]
 

@@ -8,18 +8,18 @@ import pytest
 
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import AddressInUseError, ConfigError, DataDirectoryError
-from mynode.cluster.directory import (
+from mynode.config import load_config
+from mynode.raft.effects import HardState, Persist
+from mynode.raft.messages import Entry, EntryKind
+from mynode.storage.data_directory import DataDirectory
+from mynode.storage.raft_log import RaftLog
+from mynode.tools.cluster.directory import (
     check_addresses_free,
     check_data_is_there,
     local_members,
     open_cluster_directory,
     write_node_configs,
 )
-from mynode.config import load_config
-from mynode.raft.effects import HardState, Persist
-from mynode.raft.messages import Entry, EntryKind
-from mynode.storage.data_directory import DataDirectory
-from mynode.storage.raft_log import RaftLog
 
 
 def test_the_cluster_id_is_made_once_and_kept(tmp_path: Path) -> None:

@@ -15,11 +15,11 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId
-from mynode.cluster import launcher
-from mynode.cluster.directory import ClusterPlan, local_members
-from mynode.cluster.faults import Action, Fault, Faults
-from mynode.cluster.launcher import Launcher
-from mynode.cluster.terminal import Terminal
+from mynode.tools.cluster import launcher
+from mynode.tools.cluster.directory import ClusterPlan, local_members
+from mynode.tools.cluster.faults import Action, Fault, Faults
+from mynode.tools.cluster.launcher import Launcher
+from mynode.tools.cluster.terminal import Terminal
 
 OBEDIENT = """
 import signal, sys

@@ -6,8 +6,8 @@ from pathlib import Path
 import pytest
 
 from mynode.base.disk.real import RealDisk
-from mynode.cluster.admin import restore
 from mynode.storage.pages import PageEngine
+from mynode.tools.cluster.admin import restore
 
 NOW_S = 1_900_000_000
 ENTRIES_PER_S = 100_000

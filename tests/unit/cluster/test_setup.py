@@ -8,17 +8,17 @@ from types import SimpleNamespace
 import pytest
 import trio
 
-from mynode.backup.continuous.stores import changed_options
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, DataDirectoryError, NodeRefusedError, NotYetError
 from mynode.base.security.authority import Key
 from mynode.base.security.join_token import JoinToken
 from mynode.base.security.keyring import KEY_FILE, ROSTER_FILE, first_roster, rotated
-from mynode.cluster.setup import operations, service
-from mynode.cluster.setup.home import Home
-from mynode.cluster.setup.starting import Placement
-from mynode.proxy.remembered import Remembered
+from mynode.client.proxy.remembered import Remembered
+from mynode.server.backup.continuous.stores import changed_options
 from mynode.testing.ports import free_addresses
+from mynode.tools.cluster.setup import operations, service
+from mynode.tools.cluster.setup.home import Home
+from mynode.tools.cluster.setup.starting import Placement
 
 
 def has_ipv6():
@@ -70,7 +70,7 @@ def test_a_proxy_needs_no_home(tmp_path, monkeypatch):
         raise RuntimeError("Could not determine home directory.")
 
     token = JoinToken(("127.0.0.1:9601",), bytes(32))
-    monkeypatch.setattr("mynode.proxy.remembered.pinned_authority", lambda _: (None, b"the CA"))
+    monkeypatch.setattr("mynode.client.proxy.remembered.pinned_authority", lambda _: (None, b"the CA"))
     monkeypatch.setattr(Path, "home", no_home)
     monkeypatch.delenv("XDG_STATE_HOME", raising=False)
     monkeypatch.setenv("STATE_DIRECTORY", str(tmp_path))

@@ -7,10 +7,10 @@ from dataclasses import replace
 from unittest.mock import Mock
 
 from mynode.actors.plumbing.ports import TrialStatus
-from mynode.cluster.admin.status import show_status, status_rows, troubles
-from mynode.cluster.admin.verdict import leader_with_quorum, verdict
 from mynode.raft.effects import Role
-from mynode.rpc.status import status_from_message, status_to_message
+from mynode.server.rpc.status import status_from_message, status_to_message
+from mynode.tools.cluster.admin.status import show_status, status_rows, troubles
+from mynode.tools.cluster.admin.verdict import leader_with_quorum, verdict
 from tests.support.ports import STATUS
 
 SILENT = {"address": "127.0.0.1:9601", "error": "refused"}
@@ -52,7 +52,7 @@ def test_a_trial_is_shown_and_leaves_the_cluster_healthy(monkeypatch, capsys) ->
     def shown(*, as_json=False, **of_leader):
         reports = [{"address": "here:1", **each} for each in cluster(3, format=5, **of_leader)]
         del reports[1]["format"], reports[1]["trial"]  # As from 0.5.0.
-        monkeypatch.setattr("mynode.cluster.admin.status._ask_all", Mock(side_effect=[reports, []]))
+        monkeypatch.setattr("mynode.tools.cluster.admin.status._ask_all", Mock(side_effect=[reports, []]))
         assert show_status("127.0.0.1:1", as_json=as_json) == 0
         return capsys.readouterr().out
 

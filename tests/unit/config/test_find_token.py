@@ -9,7 +9,7 @@ import pytest
 from mynode.base.errors import ConfigError
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.config import NodeConfig
-from mynode.node.running import find_token
+from mynode.server.node.running import find_token
 
 HERE = {1: "127.0.0.1:9601", 2: "localhost:9602", 3: "[::1]:9603"}
 ELSEWHERE = {1: "127.0.0.1:9601", 2: "db2:9601"}

@@ -4,9 +4,9 @@ import pytest
 import trio
 
 from mynode.client.client import open_client
-from mynode.console import bank as bank_module
-from mynode.console.bank import Bank
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.console import bank as bank_module
+from mynode.tools.console.bank import Bank
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 @pytest.fixture(autouse=True)

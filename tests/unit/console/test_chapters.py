@@ -11,8 +11,8 @@ import pytest
 from starlette.exceptions import HTTPException
 from starlette.requests import Request
 
-from mynode.console import chapters
 from mynode.session.tracing import EXPLANATIONS
+from mynode.tools.console import chapters
 
 
 async def get(path):
@@ -58,6 +58,6 @@ async def test_every_link_of_the_manual_leads_to_its_place_and_no_diagram_is_sou
 def test_a_wheel_and_an_image_have_the_whole_manual():
     project = tomllib.loads((chapters.ROOT / "pyproject.toml").read_text("utf-8"))
     included = project["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
-    assert included == {name: f"mynode/console/manual/{name}" for name in chapters.FILES}
+    assert included == {name: f"mynode/tools/console/manual/{name}" for name in chapters.FILES}
     assert {f"!{name}" for name in chapters.FILES} <= set((chapters.ROOT / ".dockerignore").read_text("utf-8").split())
     assert set(chapters.FILES) <= set((chapters.ROOT / "Dockerfile").read_text("utf-8").split())

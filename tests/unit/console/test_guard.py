@@ -7,7 +7,7 @@ from starlette.datastructures import Headers
 from starlette.responses import PlainTextResponse
 from starlette.types import Message
 
-from mynode.console.guard import SameSiteOnly, is_own
+from mynode.tools.console.guard import SameSiteOnly, is_own
 
 KEY_COOKIE = "mynode-console-9600"
 

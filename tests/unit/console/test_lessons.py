@@ -6,7 +6,7 @@ import json
 
 import pytest
 
-from mynode.console.lessons import LESSONS
+from mynode.tools.console.lessons import LESSONS
 
 ERRORS = {"levels": "40001", "write-skew": "40001", "stale-read": "57P03"}
 

@@ -5,7 +5,7 @@ from random import Random
 
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.console import overview
+from mynode.tools.console import overview
 from tests.support.waiting import users
 
 OVERLOAD = "CREATE FUNCTION public.pg_table_size(oid) RETURNS bigint LANGUAGE sql AS 'SELECT -1'"

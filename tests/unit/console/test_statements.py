@@ -9,9 +9,9 @@ import trio
 
 from mynode.base.errors import ConfigError
 from mynode.client.client import open_client
-from mynode.console.answers import MAX_ROWS, MAX_VALUE_CHARACTERS
-from mynode.console.statements import SqlBox
-from mynode.verification.simulation.in_process import InProcessCluster
+from mynode.tools.console.answers import MAX_ROWS, MAX_VALUE_CHARACTERS
+from mynode.tools.console.statements import SqlBox
+from mynode.tools.verification.simulation.in_process import InProcessCluster
 
 
 class Page:

@@ -9,8 +9,6 @@ from pathlib import Path
 
 import pytest
 
-from mynode import cli
-from mynode.inspect.check import check_disk
 from mynode.machine.commands import RetainCommand, TransactionCommand, encode_command
 from mynode.machine.machine import Machine
 from mynode.mvcc.readset import ReadSet
@@ -24,6 +22,8 @@ from mynode.storage.data_directory import DataDirectory
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.format import FILE_NAME, PAGE_BYTES
 from mynode.storage.raft_log import RaftLog
+from mynode.tools import cli
+from mynode.tools.inspect.check import check_disk
 from mynode.values.types import INTEGER, TEXT
 from tests.support.raft_log import make_entries, persist
 from tests.support.sql_sessions import SessionDatabase

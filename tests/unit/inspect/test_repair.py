@@ -7,15 +7,15 @@ from pathlib import Path
 
 import pytest
 
-from mynode import cli
 from mynode.actors.plumbing.ports import NodeIdentity
 from mynode.base.errors import CorruptionError
 from mynode.base.process.exit_codes import EXIT_DAMAGED, exit_code
-from mynode.inspect.repair import run_repair
-from mynode.node import open_files
+from mynode.server.node import open_files
 from mynode.storage.data_directory import DataDirectory
 from mynode.storage.pages import PageEngine
 from mynode.storage.raft_log import RaftLog
+from mynode.tools import cli
+from mynode.tools.inspect.repair import run_repair
 from tests.support.raft_log import make_entries, persist
 
 NODE_3 = NodeIdentity("test", 3)

@@ -14,10 +14,10 @@ from mynode.actors.plumbing.mailbox import Inbox
 from mynode.actors.rpc_front import RpcFrontActor
 from mynode.actors.shared.alarms import Alarms
 from mynode.loop.turns import Turns
-from mynode.node import Node
-from mynode.node.workers.link import Link
-from mynode.verification.simulation.in_process import InProcessCluster, MemoryNetwork, SqlClient
-from mynode.verification.simulation.workers import WorkerTask
+from mynode.server.node import Node
+from mynode.server.workers.link import Link
+from mynode.tools.verification.simulation.in_process import InProcessCluster, MemoryNetwork, SqlClient
+from mynode.tools.verification.simulation.workers import WorkerTask
 
 SOURCE = Path(actors.__file__).parent
 TABLE = [line.split("|")[1:-1] for line in protocol.__doc__.splitlines() if re.match(r"\| \w.*`", line)][1:]

@@ -14,10 +14,10 @@ import trio
 
 import mynode
 from benches.counting import Counts
+from mynode.client.proxy import Route, open_proxy
 from mynode.loop.dispatcher import Dispatcher
-from mynode.postgres.server import PostgresServer
-from mynode.proxy import Route, open_proxy
-from mynode.verification.simulation.in_process import InProcessCluster, SqlClient
+from mynode.server.postgres.server import PostgresServer
+from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_postgres_pipelines import SYNC, execute, message, parse, query
 
 SCHEMA = (

@@ -14,7 +14,7 @@ from mynode.actors.plumbing.ports import ClockReading, PeerMessage
 from mynode.base.address import Address
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import ConfigError, ConnectionFailedError, DiskFullError
-from mynode.node.faults import BreakableTransport, Breaker, NodeFaults
+from mynode.server.node.faults import BreakableTransport, Breaker, NodeFaults
 
 HERE = Address("127.0.0.1", 1)
 

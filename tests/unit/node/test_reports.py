@@ -3,9 +3,9 @@
 import pytest
 
 from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.node.reports import members_report
 from mynode.raft.effects import PeerProgress, RaftStatus, Role
 from mynode.raft.membership import Membership
+from mynode.server.node.reports import members_report
 
 RESTORED = 1_800_000_000_000_000
 

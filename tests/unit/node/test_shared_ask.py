@@ -5,7 +5,7 @@ from __future__ import annotations
 import trio
 from trio.testing import MockClock
 
-from mynode.node.reports import SharedAsk
+from mynode.server.node.reports import SharedAsk
 
 
 class Slow:

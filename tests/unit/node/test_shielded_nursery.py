@@ -2,7 +2,7 @@
 
 import trio
 
-from mynode.listener.port import shielded_nursery
+from mynode.server.listener.port import shielded_nursery
 
 
 async def test_a_cancellation_during_its_start(autojump_clock):

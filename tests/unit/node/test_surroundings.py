@@ -2,7 +2,7 @@
 
 from random import Random
 
-from mynode.node.surroundings import Surroundings
+from mynode.server.node.surroundings import Surroundings
 
 
 def test_random_fractions_differ_and_fill_their_range():

@@ -8,7 +8,7 @@ from collections.abc import Iterator
 import pytest
 import structlog
 
-from mynode.observability.logging import configure_logging, log_warnings_only
+from mynode.server.observability.logging import configure_logging, log_warnings_only
 
 
 @pytest.fixture(autouse=True)

@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, HTTPServer
 import pytest
 import trio
 
-from mynode.observability import otlp
+from mynode.server.observability import otlp
 
 
 class Collector(HTTPServer):

@@ -12,8 +12,8 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.errors import MyNodeError
-from mynode.postgres import binary
-from mynode.postgres.formats import shape
+from mynode.server.postgres import binary
+from mynode.server.postgres.formats import shape
 from mynode.values.arrays import Array
 from tests.support.sql_sessions import SessionDatabase
 

@@ -12,10 +12,10 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.sql_errors import BadCopyFileFormatError, CharacterNotInRepertoireError
-from mynode.postgres import by_column
-from mynode.postgres.binary import decode_int
-from mynode.postgres.copy_data import BinaryReader, CopyWriter, Fields, TextReader, reader_for
-from mynode.postgres.replies import copy_data
+from mynode.server.postgres import by_column
+from mynode.server.postgres.binary import decode_int
+from mynode.server.postgres.copy_data import BinaryReader, CopyWriter, Fields, TextReader, reader_for
+from mynode.server.postgres.replies import copy_data
 from mynode.sql.syntax import ast
 from mynode.sql.syntax.parser import parse
 from mynode.values.output import text_of

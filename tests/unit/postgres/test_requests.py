@@ -10,7 +10,7 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.errors import ProtocolViolationError
-from mynode.postgres.requests import (
+from mynode.server.postgres.requests import (
     Bind,
     CancelKey,
     Close,
@@ -31,7 +31,7 @@ from mynode.postgres.requests import (
     Sync,
     Terminate,
 )
-from mynode.postgres.scripts import Scripts
+from mynode.server.postgres.scripts import Scripts
 
 
 def framed(kind: bytes, body: bytes = b"") -> bytes:

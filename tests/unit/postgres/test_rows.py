@@ -8,7 +8,7 @@ from uuid import UUID
 
 import pytest
 
-from mynode.postgres.rows import data_rows
+from mynode.server.postgres.rows import data_rows
 from mynode.values.documents import Json, Jsonb
 from mynode.values.output import text_of, text_of_real
 from mynode.values.time_zones import use_session_zone, zone_named

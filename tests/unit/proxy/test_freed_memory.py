@@ -1,7 +1,7 @@
 import trio
 
 from mynode.base.limits import MIB
-from mynode.proxy.freed_memory import return_freed_memory
+from mynode.client.proxy.freed_memory import return_freed_memory
 
 
 class Memory:

@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio, in_trio, open_bridge
+from mynode.server.rpc.bridge import Crossing, as_asyncio, await_in_asyncio, in_asyncio, in_trio, open_bridge
 
 
 @pytest.fixture

@@ -12,9 +12,9 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES
-from mynode.rpc import direct
-from mynode.rpc.bridge import as_asyncio, in_asyncio, open_bridge
-from mynode.rpc.direct import PREFIX, DirectBuffer
+from mynode.server.rpc import direct
+from mynode.server.rpc.bridge import as_asyncio, in_asyncio, open_bridge
+from mynode.server.rpc.direct import PREFIX, DirectBuffer
 
 
 @pytest.fixture(scope="module", autouse=True)

@@ -8,8 +8,8 @@ from grpclib.metadata import encode_bin_value, encode_grpc_message, encode_metad
 
 from mynode.base import errors
 from mynode.base.errors import MyNodeError
-from mynode.rpc.errors import _fail, fitted, status_of, trailers_of
-from mynode.rpc.protobuf import ErrorDetailCodec
+from mynode.server.rpc.errors import _fail, fitted, status_of, trailers_of
+from mynode.server.rpc.protobuf import ErrorDetailCodec
 from mynode.session.api import ErrorInfo
 
 

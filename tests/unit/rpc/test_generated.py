@@ -8,8 +8,8 @@ from pathlib import Path
 
 from google.protobuf.descriptor_pool import DescriptorPool
 
-from mynode.rpc import methods
-from mynode.rpc.generated.descriptors import FILES
+from mynode.server.rpc import methods
+from mynode.server.rpc.generated.descriptors import FILES
 
 ROOT = Path(__file__).parents[3]
 

@@ -16,10 +16,10 @@ from h2.errors import ErrorCodes
 from h2.events import ConnectionTerminated, PingReceived, StreamEnded, StreamReset
 
 from mynode.base.limits import FIRST_MESSAGE_TIMEOUT_S, KEEPALIVE_S, MAX_UNSENT_BYTES
-from mynode.rpc import http2
-from mynode.rpc.bridge import as_asyncio, in_asyncio, open_bridge
-from mynode.rpc.http2 import CALL_BYTES, HTTP2_FRAME_BYTES, WINDOW_BYTES, BoundedProtocol, BoundedServer
-from mynode.rpc.protobuf import ErrorDetailCodec, MessageCodec
+from mynode.server.rpc import http2
+from mynode.server.rpc.bridge import as_asyncio, in_asyncio, open_bridge
+from mynode.server.rpc.http2 import CALL_BYTES, HTTP2_FRAME_BYTES, WINDOW_BYTES, BoundedProtocol, BoundedServer
+from mynode.server.rpc.protobuf import ErrorDetailCodec, MessageCodec
 
 HEADERS = [
     (":method", "POST"),

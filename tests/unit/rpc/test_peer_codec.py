@@ -7,8 +7,8 @@ from mynode.actors.plumbing.ports import ClockReading, PeerMessage, TraceRequest
 from mynode.base.errors import ProtocolViolationError
 from mynode.mvcc.locks import FOR_UPDATE
 from mynode.raft.messages import TimeoutNow
-from mynode.rpc.batches import pack_batches
-from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_messages
+from mynode.server.rpc.batches import pack_batches
+from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_messages
 from mynode.session.batch_messages import (
     BatchAnswers,
     BatchedCommit,

@@ -14,8 +14,8 @@ from h2.settings import SettingCodes
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.rpc.direct import PlainFrames, answer_nowait
-from mynode.rpc.internals import count_received, count_sent
+from mynode.server.rpc.direct import PlainFrames, answer_nowait
+from mynode.server.rpc.internals import count_received, count_sent
 
 FRAME = b"\0\0\1\0\0\0\0\0\1x"
 """As data, it must not be taken for a frame."""

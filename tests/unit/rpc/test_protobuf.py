@@ -12,10 +12,10 @@ from grpclib.exceptions import GRPCError
 from hypothesis import given
 from hypothesis import strategies as st
 
-from mynode.rpc.execute import encode_rows
-from mynode.rpc.generated.descriptors import FILES
-from mynode.rpc.generated.mynode import v1
-from mynode.rpc.protobuf import ERROR_DETAIL_URL, ErrorDetailCodec, MessageCodec
+from mynode.server.rpc.execute import encode_rows
+from mynode.server.rpc.generated.descriptors import FILES
+from mynode.server.rpc.generated.mynode import v1
+from mynode.server.rpc.protobuf import ERROR_DETAIL_URL, ErrorDetailCodec, MessageCodec
 from mynode.session.api import Row
 from tests.support.examples import CHARACTERS
 

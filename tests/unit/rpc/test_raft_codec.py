@@ -24,9 +24,9 @@ from mynode.raft.messages import (
     SnapshotChunk,
     WitnessedReadRequest,
 )
-from mynode.rpc.batches import pack_batches
-from mynode.rpc.peer_codec import decode_peer_messages as decode_messages
-from mynode.rpc.peer_codec import encode_peer_messages as encode_messages
+from mynode.server.rpc.batches import pack_batches
+from mynode.server.rpc.peer_codec import decode_peer_messages as decode_messages
+from mynode.server.rpc.peer_codec import encode_peer_messages as encode_messages
 from tests.support.examples import CHARACTERS
 
 numbers = st.integers(0, 2**63 - 1)

@@ -14,8 +14,8 @@ from hypothesis import strategies as st
 from mynode.base.errors import ErrorSubject, ProtocolViolationError
 from mynode.base.limits import MAX_MESSAGE_BYTES, MAX_PARAMETERS
 from mynode.base.sql_errors import InvalidParameterValueError, NumericOutOfRangeError, ProgramLimitExceededError
-from mynode.rpc.batches import pack_batches
-from mynode.rpc.relay_codec import ClientCodec, NodeCodec
+from mynode.server.rpc.batches import pack_batches
+from mynode.server.rpc.relay_codec import ClientCodec, NodeCodec
 from mynode.session.api import (
     CancelRequest,
     CloseRequest,

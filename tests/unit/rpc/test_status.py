@@ -9,8 +9,8 @@ import pytest
 from mynode.actors.plumbing.ports import NodeStatus
 from mynode.base.errors import ProtocolViolationError
 from mynode.raft.effects import Role
-from mynode.rpc.generated.mynode import v1
-from mynode.rpc.status import status_from_message, status_to_message
+from mynode.server.rpc.generated.mynode import v1
+from mynode.server.rpc.status import status_from_message, status_to_message
 from tests.support.ports import STATUS
 
 

@@ -5,7 +5,7 @@ import pytest
 from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.base.limits import LONG_TEXTS_CHARS
 from mynode.base.measures import Measures
-from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_batch
+from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_batch
 from mynode.session.statistics import Statistics
 from mynode.sql.runtime.counts import Counts, PackedCounts, ReadCounts, ResetDatabase, ResetStatements, Totals, WasReset
 from tests.support.sql_sessions import SessionDatabase

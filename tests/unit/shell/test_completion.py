@@ -4,9 +4,9 @@ import pytest
 from prompt_toolkit.completion import CompleteEvent
 from prompt_toolkit.document import Document
 
-from mynode.shell.catalog import Names
-from mynode.shell.completion import SqlCompleter
 from mynode.sql.syntax.keywords import quoted
+from mynode.tools.shell.catalog import Names
+from mynode.tools.shell.completion import SqlCompleter
 
 NAMES = Names({"accounts": ("id", "balance"), "owners": ("id", "name"), '"Odd"': ("x",)})
 

@@ -15,10 +15,10 @@ from rich.console import Console
 from mynode.base.sql_errors import UndefinedTableError, UniqueViolationError
 from mynode.client.result import Result
 from mynode.session.api import ColumnInfo, Row, Value
-from mynode.shell.formats import Format, csv_lines, json_lines, markdown_lines
-from mynode.shell.printer import Printer, error_text
-from mynode.shell.tables import plain_table, record_parts, table_parts
-from mynode.shell.values import value_text, visible
+from mynode.tools.shell.formats import Format, csv_lines, json_lines, markdown_lines
+from mynode.tools.shell.printer import Printer, error_text
+from mynode.tools.shell.tables import plain_table, record_parts, table_parts
+from mynode.tools.shell.values import value_text, visible
 from tests.support.examples import CHARACTERS
 
 

@@ -19,10 +19,10 @@ from prompt_toolkit.output import DummyOutput
 from mynode.base.errors import ConnectionFailedError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.shell.catalog import Names
-from mynode.shell.interactive import Prompt, run_interactive
-from mynode.shell.printer import Printer
-from mynode.shell.shell import Shell
+from mynode.tools.shell.catalog import Names
+from mynode.tools.shell.interactive import Prompt, run_interactive
+from mynode.tools.shell.printer import Printer
+from mynode.tools.shell.shell import Shell
 from tests.support.fake_nodes import FakeCluster
 
 

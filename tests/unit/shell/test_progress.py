@@ -8,8 +8,8 @@ import pytest
 import trio
 
 from mynode.base.errors import QueryCanceledError
-from mynode.shell.printer import Printer
-from mynode.shell.progress import showing_progress
+from mynode.tools.shell.printer import Printer
+from mynode.tools.shell.progress import showing_progress
 
 
 class Terminal(io.StringIO):

@@ -15,11 +15,11 @@ from trio.testing import MockClock, wait_all_tasks_blocked
 from mynode.base.errors import ConnectionFailedError, OutcomeUnknownError, QueryCanceledError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
-from mynode.shell.main import is_interrupted
-from mynode.shell.printer import Printer
-from mynode.shell.script import ScriptCutter, run_script
-from mynode.shell.shell import Shell
-from mynode.shell.text_reader import TextReader
+from mynode.tools.shell.main import is_interrupted
+from mynode.tools.shell.printer import Printer
+from mynode.tools.shell.script import ScriptCutter, run_script
+from mynode.tools.shell.shell import Shell
+from mynode.tools.shell.text_reader import TextReader
 from tests.support.fake_nodes import FakeCluster
 
 

@@ -8,7 +8,7 @@ import os
 import pytest
 
 from mynode.base.sql_errors import CharacterNotInRepertoireError
-from mynode.shell.text_reader import TextReader
+from mynode.tools.shell.text_reader import TextReader
 
 
 async def read_all(reader: TextReader) -> str:

@@ -6,11 +6,11 @@ import pytest
 
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import CorruptionError, DiskError
-from mynode.inspect.check import check_disk
-from mynode.node import NodeFiles
 from mynode.raft.effects import NO_FORMER_LOG, FormerLog, HardState, Persist
 from mynode.raft.messages import Entry, EntryKind
+from mynode.server.node import NodeFiles
 from mynode.storage.starting_over import FORMER_LOG_FILE
+from mynode.tools.inspect.check import check_disk
 
 VOTE = HardState(7, 2)
 SNAPSHOT = 90, 7

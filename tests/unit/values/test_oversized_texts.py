@@ -8,7 +8,7 @@ import pytest
 
 from mynode.base.limits import MAX_ARRAY_ELEMENTS, MAX_RANGES, MAX_ROW_BYTES
 from mynode.base.sql_errors import InvalidTextRepresentationError, ProgramLimitExceededError
-from mynode.postgres.formats import decoder
+from mynode.server.postgres.formats import decoder
 from mynode.values.portions import has_more_items
 from mynode.values.records import split_record
 from mynode.values.text import parse_text

@@ -6,7 +6,7 @@ from collections.abc import Callable, Sequence
 
 import pytest
 
-from mynode.verification.checkers.basic import (
+from mynode.tools.verification.checkers.basic import (
     check_bank,
     check_on_call,
     check_rising,
@@ -14,8 +14,8 @@ from mynode.verification.checkers.basic import (
     check_single_registers,
     check_unique,
 )
-from mynode.verification.checkers.history import Anomaly, Operation, Outcome, Value, edn, edn_lines
-from mynode.verification.checkers.linearizable import NEVER
+from mynode.tools.verification.checkers.history import Anomaly, Operation, Outcome, Value, edn, edn_lines
+from mynode.tools.verification.checkers.linearizable import NEVER
 
 FULL = (100,) * 8
 

@@ -11,9 +11,9 @@ from typing import Any
 
 import pytest
 
-from mynode.verification.checkers.dependencies import check_lists, check_registers, check_snapshots
-from mynode.verification.checkers.history import Anomaly, Level, Operation, Outcome
-from mynode.verification.workloads.basic import Lists, Registers
+from mynode.tools.verification.checkers.dependencies import check_lists, check_registers, check_snapshots
+from mynode.tools.verification.checkers.history import Anomaly, Level, Operation, Outcome
+from mynode.tools.verification.workloads.basic import Lists, Registers
 
 ALWAYS = (0, 1_000)
 NAMES = {"a": "append", "r": "r", "w": "w"}

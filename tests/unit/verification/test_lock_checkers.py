@@ -7,8 +7,8 @@ from functools import partial
 import pytest
 
 from mynode.base.errors import ConfigError
-from mynode.verification.checkers.history import Level, Operation, Outcome
-from mynode.verification.checkers.locks import (
+from mynode.tools.verification.checkers.history import Level, Operation, Outcome
+from mynode.tools.verification.checkers.locks import (
     check_calm,
     check_constraints,
     check_counter,
@@ -17,7 +17,7 @@ from mynode.verification.checkers.locks import (
     check_queues,
     check_rewrites,
 )
-from mynode.verification.workloads.clients import choose_workloads
+from mynode.tools.verification.workloads.clients import choose_workloads
 
 
 def done(function, value, times=(0, 9)):

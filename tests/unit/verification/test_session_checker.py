@@ -4,8 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from mynode.verification.checkers.history import Operation, Outcome
-from mynode.verification.checkers.sessions import check_sessions, check_undisturbed
+from mynode.tools.verification.checkers.history import Operation, Outcome
+from mynode.tools.verification.checkers.sessions import check_sessions, check_undisturbed
 
 STATE = (77, 1, 1)
 OPEN, WRITE = ("open", (1, STATE)), ("write", (1, 5, "alone", 0, 999))

@@ -1,4 +1,4 @@
-"""archiver: on the leader, keeps the continuous backup (`backup.continuous`).
+"""archiver: on the leader, keeps the continuous backup (`server.backup.continuous`).
 
 A new leader, or one whose last turn has failed, reads the manifest and then a fresh view, and compares them:
 
@@ -30,8 +30,6 @@ from mynode.actors.plumbing.mailbox import Reply
 from mynode.actors.plumbing.published import Published, PublishedRaft
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
-from mynode.backup.continuous.manifest import Manifest, Span
-from mynode.backup.continuous.standing import Standing, behind_since_ms, standing_of
 from mynode.base.errors import ConfigError, MyNodeError, NodeBusyError, StoreError
 from mynode.base.frozen import replace
 from mynode.base.ids import Term
@@ -43,6 +41,8 @@ from mynode.mvcc import keyspace
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.slots import BACKUP_SLOT, Slot, find_slot
 from mynode.mvcc.view import ReadView
+from mynode.server.backup.continuous.manifest import Manifest, Span
+from mynode.server.backup.continuous.standing import Standing, behind_since_ms, standing_of
 
 log = Log(__name__)
 

@@ -10,8 +10,6 @@ import trio
 
 from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.actors.plumbing.threads import only_in_thread
-from mynode.backup.continuous.archive import Archive
-from mynode.backup.continuous.stores import open_store
 from mynode.base.errors import ConfigError
 from mynode.base.frozen import replace
 from mynode.base.limits import BACKUP_RETENTION_S
@@ -19,6 +17,8 @@ from mynode.base.security.keyring import Keyring
 from mynode.mvcc.cluster_version import has_newest_format
 from mynode.mvcc.roster import roster_of
 from mynode.mvcc.view import ReadView
+from mynode.server.backup.continuous.archive import Archive
+from mynode.server.backup.continuous.stores import open_store
 from mynode.session.settings import BACKUP_AGE, BACKUP_RETENTION, BACKUP_URL
 from mynode.session.system_settings import stored_settings
 

@@ -30,7 +30,6 @@ import trio
 from mynode.actors.plumbing.published import Published
 from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.actors.plumbing.threads import RunBlocking
-from mynode.backup.continuous.manifest import File, Manifest
 from mynode.base.errors import CorruptionError, StoreError
 from mynode.base.frozen import Frozen, replace
 from mynode.base.limits import BACKUP_FILE_BYTES, BACKUP_INTERVAL_S, KIB
@@ -38,8 +37,9 @@ from mynode.base.log import Log
 from mynode.mvcc import cluster_version
 from mynode.mvcc.retention import RETENTION_KEY, setting_in
 from mynode.mvcc.slots import Slot, check_valid, find_slot
-lazy from mynode.backup.continuous.archive import Archive, Block, encode_block, file_name
-lazy from mynode.backup.continuous.extraction import base_blocks, commit_blocks
+from mynode.server.backup.continuous.manifest import File, Manifest
+lazy from mynode.server.backup.continuous.archive import Archive, Block, encode_block, file_name
+lazy from mynode.server.backup.continuous.extraction import base_blocks, commit_blocks
 
 log = Log(__name__)
 

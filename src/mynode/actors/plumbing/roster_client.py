@@ -19,8 +19,6 @@ from mynode.actors.plumbing.ports import Applicant, SessionPort
 from mynode.actors.plumbing.raft_client import RaftClient
 from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, StateAccess
 from mynode.actors.plumbing.voters import Liveness, next_change
-from mynode.backup.continuous.archive import Archive, free_url_beside
-from mynode.backup.continuous.stores import changed_options
 from mynode.base.errors import ConfigError, NotLeaderError, NotYetError, OperationRefusedError
 from mynode.base.frozen import replace
 from mynode.base.ids import NodeId
@@ -36,6 +34,8 @@ from mynode.mvcc.roster import roster_of
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import RaftStatus
 from mynode.raft.membership import Membership, MembershipChange
+from mynode.server.backup.continuous.archive import Archive, free_url_beside
+from mynode.server.backup.continuous.stores import changed_options
 from mynode.session.settings import BACKUP_URL
 
 log = Log(__name__)

@@ -1,4 +1,4 @@
-"""The other processes of a node, as the actors of one process see them. `mynode.node.workers` has the real ones."""
+"""The other processes of a node, as the actors of one process see them. `mynode.server.workers` has the real ones."""
 
 from __future__ import annotations
 

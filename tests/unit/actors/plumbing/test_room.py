@@ -5,7 +5,7 @@ import pytest
 from mynode.actors.plumbing.room import AMPLE, Room, Verdict, verdict
 from mynode.base.limits import MIB
 from mynode.machine.demands import Purpose
-from mynode.rpc.peer_codec import decode_peer_messages, encode_peer_batch
+from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_batch
 
 
 def room(now, soon=None, **flags):

@@ -1,7 +1,0 @@
-"""Prints the recording of a lesson."""
-
-import sys
-
-from mynode.console.lessons import LESSONS
-
-sys.stdout.write(LESSONS[sys.argv[1]].record())
