@@ -11,7 +11,7 @@ from trio_util import AsyncValue
 
 import mynode
 import mynode.trio
-from mynode.actors.raft import PATIENCE_TICKS
+from mynode.actors.raft.actor import PATIENCE_TICKS
 from mynode.base.errors import MyNodeError, NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import NodeId
 from mynode.base.limits import TICK_MS

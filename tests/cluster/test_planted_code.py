@@ -197,7 +197,11 @@ def test_undo_export_and_restore(planted, node):
 def test_import_and_subscription(node, tmp_path, is_cluster):
     """Thousands of twins would take minutes to import, so only the names in the source of these programs get one."""
     code = Path(mynode.__file__).parent
-    files = [*code.glob("tools/importer/*.py"), *code.glob("actors/subscriber/*.py"), code / "base/own_settings.py"]
+    files = [
+        *code.glob("tools/importer/*.py"),
+        *code.glob("server/replication/subscriber/*.py"),
+        code / "base/own_settings.py",
+    ]
     words = set(re.findall(r"\w+", "".join(file.read_text("utf-8") for file in files))) | {"=", "<>", "~", "!~", "||"}
     with ExitStack() as stack:
         first = f"postgresql://mynode@{node}/postgres" if is_cluster else stack.enter_context(source_server()).url()

@@ -9,8 +9,8 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.actors.plumbing.ports import NodeStatus
-from mynode.actors.shared.peer_link import LAST_RETRY_S
+from mynode.actors.ports import NodeStatus
+from mynode.actors.raft.peer_link import LAST_RETRY_S
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId

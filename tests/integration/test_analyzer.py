@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import trio
 
-from mynode.actors.jobs import analyzer
+from mynode.server.jobs import analyzer
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 SPEED_UP = 5

@@ -6,7 +6,7 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import NotRepeatableError
 from mynode.client.client import open_client

@@ -8,11 +8,11 @@ import pytest
 import trio
 from structlog.testing import CapturedCall, CapturingLogger
 
-from mynode.actors import state_machine
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.inbox import Inbox, Reply
 from mynode.actors.protocol import RAFT_INBOX, STATE_INBOX, ApplyEntries, RaftMessage, StateMessage
-from mynode.actors.state_machine import StateMachineActor
+from mynode.actors.state_machine import actor as state_machine
+from mynode.actors.state_machine.actor import StateMachineActor
+from mynode.actors.state_machine.newest_view import NewestView
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError, OutcomeUnknownError
 from mynode.machine.commands import TransactionCommand, encode_command

@@ -12,8 +12,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing import commit_delay
-from mynode.actors.plumbing.open_session import OpenSession, Timeouts
+from mynode.actors.rpc_front import commit_delay
+from mynode.actors.sql_session.open_session import OpenSession, Timeouts
 from mynode.raft.core import RaftCore
 from mynode.session import system_settings
 from mynode.session.api import CancelRequest, CloseRequest, StatementReply, StatementRequest, TransactionStatus

@@ -9,8 +9,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.short_waits import ShortWaits
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.sql_session.short_waits import ShortWaits
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES, MAX_STORED_RESULT_BYTES
 from mynode.base.sql_errors import NumericOutOfRangeError
 from mynode.raft.core import RaftCore

@@ -8,8 +8,8 @@ import pytest
 import trio
 from msgspec.structs import replace
 
-from mynode.actors.auxiliary.batcher import BatcherActor
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.rpc_front.batcher import BatcherActor
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.session.batch import Batch
 from mynode.session.batch_messages import Blocked
 from tests.support.crowd import INSERT, crowd_on, watch_batches

@@ -8,7 +8,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
+from mynode.actors.state_machine.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.storage.pages import PageEngine
 from mynode.storage.pages.check import check_pages
 from mynode.storage.pages.checkpoint import PageCheckpoint

@@ -9,7 +9,7 @@ import pytest
 import trio
 
 import mynode.trio
-from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus
+from mynode.actors.ports import NodeIdentity, NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId

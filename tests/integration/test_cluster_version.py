@@ -10,9 +10,8 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
-from mynode.actors.jobs.upgrader import Upgrader
-from mynode.actors.plumbing.mailbox import Reply
-from mynode.actors.plumbing.ports import Hello
+from mynode.actors.inbox import Reply
+from mynode.actors.ports import Hello
 from mynode.base.errors import MyNodeError, ProtocolViolationError
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT, UNVERSIONED_FORMAT
 from mynode.machine.commands import TransactionCommand
@@ -29,6 +28,7 @@ from mynode.mvcc.keyspace import IDENTITY
 from mynode.mvcc.readset import ReadSet
 from mynode.relation.catalog import Catalog
 from mynode.relation.index_check import check_indexes
+from mynode.server.membership.upgrader import Upgrader
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.upgrade import migration
 from mynode.values import rules
@@ -226,7 +226,7 @@ async def test_the_migration_continues_after_a_restart_and_reports_what_fails(nu
 
     begun, names = trio.Event(), [f"old_{number}" for number in range(9)]
     cluster = await older_cluster(nursery, *(f"CREATE TABLE {name} ()" for name in (*names, "new_4")))
-    monkeypatch.setattr("mynode.actors.jobs.upgrader.STEPS", [without_old_tables])
+    monkeypatch.setattr("mynode.server.membership.upgrader.STEPS", [without_old_tables])
     await restart(cluster, 1, 2, 3)
     await begun.wait()
     assert 'table old_0 in database "mynode" is still to be converted' in warnings(cluster)

@@ -5,9 +5,6 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.plumbing import backup_writer
-from mynode.actors.plumbing.backup_settings import BackupSettings
-from mynode.actors.plumbing.backup_writer import BackupTarget
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import ConfigError, CorruptionError, NoQuorumError, StoreError
@@ -16,12 +13,15 @@ from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
 from mynode.mvcc import keyspace
 from mynode.mvcc.retention import setting_in
 from mynode.mvcc.slots import BACKUP_SLOT
+from mynode.server.backup import writer as backup_writer
 from mynode.server.backup.continuous import manifest as manifests
 from mynode.server.backup.continuous import replay
 from mynode.server.backup.continuous.archive import Archive
 from mynode.server.backup.continuous.replay import existing_manifest, find_moment, state_at
 from mynode.server.backup.continuous.standing import Standing, standing_of
 from mynode.server.backup.continuous.stores import changed_meanwhile
+from mynode.server.backup.settings import BackupSettings
+from mynode.server.backup.writer import BackupTarget
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_cluster_version import cluster_of_release
 from tests.support.examples import seeds

@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.actors.auxiliary.counts_keeper import COUNTS_FILE, INTERVAL_S, CountsKeeperActor
+from mynode.server.jobs.counts_keeper import COUNTS_FILE, INTERVAL_S, CountsKeeperActor
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CALLS = "SELECT calls, rows FROM pg_stat_statements WHERE query = 'SELECT n FROM t WHERE id = $1'"

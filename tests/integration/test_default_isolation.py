@@ -5,8 +5,8 @@ from unittest.mock import AsyncMock, patch
 
 import trio
 
-from mynode.actors.jobs.upgrader import Upgrader
 from mynode.mvcc.cluster_identity import identity_of
+from mynode.server.membership.upgrader import Upgrader
 from mynode.tools.verification.simulation.in_process import SqlClient
 from tests.support.proxied import Client, proxied
 from tests.support.trials import founded_by_release

@@ -22,7 +22,7 @@ import pytest
 import trio
 from cryptography import x509
 
-from mynode.actors.plumbing.ports import ClockReading, NodeIdentity
+from mynode.actors.ports import ClockReading, NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError
 from mynode.base.security.access import Access, parse_target

@@ -9,8 +9,8 @@ import trio
 from structlog.testing import CapturingLogger
 from trio.testing import MockClock
 
-from mynode.actors import log_store
-from mynode.actors.auxiliary import checkpointer
+from mynode.actors.log_store import actor as log_store
+from mynode.actors.state_machine import checkpointer
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError, OutcomeUnknownError
 from mynode.client.client import open_client

@@ -10,7 +10,7 @@ import pytest
 import trio
 import trio.lowlevel
 
-from mynode.actors.plumbing.ports import NodeIdentity, PeerStream
+from mynode.actors.ports import NodeIdentity, PeerStream
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.limits import MAX_REQUEST_FRAME_BYTES

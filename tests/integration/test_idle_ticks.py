@@ -8,8 +8,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.ticker import Ticker
-from mynode.actors.raft import RaftActor
+from mynode.actors.raft.actor import RaftActor
+from mynode.actors.raft.ticker import Ticker
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import TICK_MS
 from mynode.server.node.node import Node

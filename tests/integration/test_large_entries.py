@@ -7,9 +7,7 @@ from collections.abc import Generator, Sequence
 import pytest
 import trio
 
-from mynode.actors.auxiliary import checkpointer
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.inbox import Inbox, Reply
 from mynode.actors.protocol import (
     RAFT_INBOX,
     STATE_INBOX,
@@ -21,7 +19,9 @@ from mynode.actors.protocol import (
     ReplaceMachine,
     StateMessage,
 )
-from mynode.actors.state_machine import StateMachineActor
+from mynode.actors.state_machine import checkpointer
+from mynode.actors.state_machine.actor import StateMachineActor
+from mynode.actors.state_machine.newest_view import NewestView
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import OutcomeUnknownError
 from mynode.base.limits import APPLY_STEP_WRITES

@@ -6,13 +6,13 @@ from functools import partial
 import pytest
 import trio
 
-from mynode.actors.jobs import collector
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError, QueryCanceledError
 from mynode.base.sql_errors import ForeignKeyViolationError, UniqueViolationError
 from mynode.machine.commands import FoldCommand, StageCommand, TransactionCommand
 from mynode.mvcc import keyspace
 from mynode.relation.index_check import check_indexes
+from mynode.server.space import collector
 from mynode.session.api import CancelRequest, short_id
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from mynode.transactions.load_probes import LoadProbes

@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.inbox import Inbox
 from mynode.actors.protocol import ReadAsk
 from mynode.base.errors import NoQuorumError
 from mynode.base.limits import HEARTBEAT_TICKS, TICK_MS

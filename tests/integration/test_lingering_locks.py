@@ -5,8 +5,8 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.auxiliary.batcher import BatcherActor
-from mynode.actors.plumbing.lock_service import TICK_S
+from mynode.actors.rpc_front.batcher import BatcherActor
+from mynode.actors.rpc_front.lock_service import TICK_S
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions
 from mynode.tools.verification.simulation.in_process import LATENCY_S

@@ -10,15 +10,15 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors import log_store
-from mynode.actors.log_store import LogStoreActor
-from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.threads import inline
+from mynode.actors.inbox import Inbox
+from mynode.actors.log_store import actor as log_store
+from mynode.actors.log_store.actor import LogStoreActor
 from mynode.actors.protocol import LOG_INBOX, RAFT_INBOX, AppendPersists, CutLog, LogMessage, RaftMessage
 from mynode.base.disk import durable
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import DiskError
+from mynode.loop.threads import inline
 from mynode.raft.events import Compacted
 from mynode.storage.raft_log import RaftLog
 from tests.support.raft_log import make_entries, persist

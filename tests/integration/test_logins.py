@@ -17,8 +17,8 @@ import pytest
 import trio
 from structlog.testing import capture_logs
 
-from mynode.actors.plumbing import logins
-from mynode.actors.plumbing.logins import Authentication, Caller
+from mynode.actors.rpc_front import logins
+from mynode.actors.rpc_front.logins import Authentication, Caller
 from mynode.base.address import Address
 from mynode.base.errors import InvalidPasswordError, MyNodeError, NoQuorumError, NotProvenError
 from mynode.base.security.access import parse_target

@@ -8,13 +8,9 @@ from unittest.mock import Mock
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.log_store import LogStoreActor
-from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.newest_view import NewestView
-from mynode.actors.plumbing.published import Published, PublishedRaft
-from mynode.actors.plumbing.space import LogNeeds
-from mynode.actors.plumbing.threads import inline
-from mynode.actors.plumbing.ticker import Ticker
+from mynode.actors.health import Health
+from mynode.actors.inbox import Inbox
+from mynode.actors.log_store.actor import LogStoreActor
 from mynode.actors.protocol import (
     LOG_INBOX,
     PAGES_INBOX,
@@ -26,11 +22,15 @@ from mynode.actors.protocol import (
     RaftMessage,
     StateMessage,
 )
-from mynode.actors.raft import RaftActor
-from mynode.actors.shared.health import Health
-from mynode.actors.shared.links import PeerLinks
+from mynode.actors.published import Published, PublishedRaft
+from mynode.actors.raft.actor import RaftActor
+from mynode.actors.raft.links import PeerLinks
+from mynode.actors.raft.ticker import Ticker
+from mynode.actors.state_machine.newest_view import NewestView
+from mynode.actors.state_machine.space import LogNeeds
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.limits import MAX_LOAD_BYTES, MAX_UNAPPLIED_BYTES, MIB, TICK_MS
+from mynode.loop.threads import inline
 from mynode.mvcc.view import ReadView
 from mynode.raft.config import RaftConfig, Restored
 from mynode.raft.core import RaftCore

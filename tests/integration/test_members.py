@@ -88,7 +88,7 @@ async def test_an_address_is_changed_only_if_no_setting_contradicts_it(autojump_
 
 
 async def test_the_members_must_fit_into_a_checkpoint(autojump_clock: MockClock, monkeypatch) -> None:
-    monkeypatch.setattr("mynode.actors.auxiliary.checkpointer.CHECKPOINT_INTERVAL_S", CHECKPOINT_INTERVAL_S)
+    monkeypatch.setattr("mynode.actors.state_machine.checkpointer.CHECKPOINT_INTERVAL_S", CHECKPOINT_INTERVAL_S)
     async with cluster_of(3) as cluster:
         await SqlClient(cluster.nodes[1]).execute(CREATE)
         leader = cluster.nodes[await cluster.leader()]

@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.actors.shared.scheduler import Scheduler, Seat
+from mynode.actors.sql_session.scheduler import Scheduler, Seat
 from mynode.base.limits import MIB
 from mynode.base.memory_accounts import MemoryAccount, MemoryAccounts
 from mynode.base.memory_shares import MemoryShares

@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.actors.plumbing.lock_service import TICK_S
+from mynode.actors.rpc_front.lock_service import TICK_S
 from mynode.base.ids import NO_NODE
 from mynode.client.client import open_client
 from mynode.session.relay import Holding

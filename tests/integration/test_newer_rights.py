@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.actors.plumbing.logins import Caller, Login, Logins
+from mynode.actors.rpc_front.logins import Caller, Login, Logins
 from mynode.base.errors import NoQuorumError
 from tests.support.waiting import users
 

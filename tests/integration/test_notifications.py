@@ -149,7 +149,7 @@ async def test_concurrent_commits_keep_all_their_notifications(nursery, autojump
 
 @pytest.mark.parametrize("fault", ["crash", "snapshot", "cut off", "overflow"])
 async def test_a_listener_is_told_when_it_may_miss_something(nursery, autojump_clock, monkeypatch, fault):
-    monkeypatch.setattr("mynode.actors.auxiliary.cluster_requests.LEADERLESS_S", 1 if fault == "cut off" else 100)
+    monkeypatch.setattr("mynode.server.requests.cluster_requests.LEADERLESS_S", 1 if fault == "cut off" else 100)
     options = {"checkpoint_entries": 4, "segment_bytes": 1024, "follower_patience_ticks": 40}
     async with sessions(nursery, **options) as (cluster, (sender, listener, _)):
         await run(listener, "LISTEN a")

@@ -11,9 +11,9 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing import open_session
-from mynode.actors.plumbing.mailbox import Forwarded
-from mynode.actors.plumbing.open_session import Timeouts
+from mynode.actors.inbox import Forwarded
+from mynode.actors.sql_session import open_session
+from mynode.actors.sql_session.open_session import Timeouts
 from mynode.base.errors import QueryCanceledError, SnapshotTooOldError
 from mynode.base.sql_errors import IdleInTransactionTimeoutError
 from mynode.session.api import StatementRequest, TransactionStatus

@@ -10,10 +10,10 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.ports import PeerMessage
+from mynode.actors.inbox import Inbox
+from mynode.actors.ports import PeerMessage
 from mynode.actors.protocol import RAFT_INBOX, PeerBatch, RaftMessage
-from mynode.actors.shared.peer_link import PeerLink
+from mynode.actors.raft.peer_link import PeerLink
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.raft.messages import Heartbeat

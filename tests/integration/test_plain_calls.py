@@ -3,7 +3,7 @@
 import pytest
 import trio
 
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.state_machine.state_access import StateAccess
 from tests.support.crowd import crowd_on, watch_batches
 
 short = pytest.fixture(watch_batches, autouse=True, name="short")

@@ -15,7 +15,7 @@ import pytest
 import trio
 from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 
-from mynode.actors.sql_session import StatementRunner
+from mynode.actors.sql_session.actor import StatementRunner
 from mynode.base.limits import SHORT_STATEMENT_CHARS
 from mynode.base.security.certificates import Certificates
 from mynode.client.embedded import open_embedded

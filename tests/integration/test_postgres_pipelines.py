@@ -15,7 +15,7 @@ import pytest
 import trio
 from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 
-from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.ports import SessionPort
 from mynode.base.limits import MIB
 from mynode.client.embedded import open_embedded
 from mynode.server.postgres.client_stream import ClientStream

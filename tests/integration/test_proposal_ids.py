@@ -2,7 +2,7 @@
 
 from random import Random
 
-from mynode.actors.plumbing.state_access import ProposalIds
+from mynode.actors.state_machine.state_access import ProposalIds
 from mynode.base.ids import TRACED
 from mynode.tools.verification.simulation import in_process
 from tests.support.waiting import users

@@ -268,7 +268,7 @@ async def test_a_client_that_leaves_frees_everything_at_once(nursery, autojump_c
 
 async def test_sessions_go_to_the_leader_until_it_is_full(nursery, autojump_clock, monkeypatch):
     async with proxied(nursery, *TABLE, route=DEFAULT_ROUTE) as it:
-        for module in ("actors.plumbing.relay", "actors.rpc_front", "server.workers.pool"):
+        for module in ("actors.rpc_front.relay", "actors.rpc_front.actor", "server.workers.pool"):
             monkeypatch.setattr(f"mynode.{module}.MAX_SESSIONS", 2)
         await trio.sleep(1)  # A worker reports ended sessions only from time to time.
         clients, leader = [await it.connect() for _ in range(4)], await it.cluster.leader()

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 import trio
 
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.machine.commands import encode_command
 from mynode.session.autocommit import Autocommit
 from mynode.session.batch import Batch

@@ -6,12 +6,12 @@ import pytest
 import trio
 from msgspec import msgpack
 
-from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.base.errors import MyNodeError
 from mynode.base.sql_errors import ActiveTransactionError, SerializationFailureError, UniqueViolationError
 from mynode.mvcc import keyspace
 from mynode.mvcc.events import Events
 from mynode.mvcc.slots import Recording, all_slots, slot_key
+from mynode.server.replication.slot_client import SlotClient
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 CREATE = "SELECT pg_create_logical_replication_slot('s', 'test_decoding')"

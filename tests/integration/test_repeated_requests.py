@@ -5,8 +5,8 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.plumbing.cluster_messages import ClusterRequest
-from mynode.actors.plumbing.mailbox import Forwarded
+from mynode.actors.cluster_messages import ClusterRequest
+from mynode.actors.inbox import Forwarded
 from mynode.base.errors import ConnectionFailedError
 from mynode.client.client import open_client
 from mynode.client.options import ClientOptions

@@ -7,7 +7,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.shared.term_checks import TermChecks
+from mynode.actors.raft.term_checks import TermChecks
 from mynode.base.errors import MyNodeError
 from mynode.base.pausing import counted_turns
 from mynode.session.explicit import ExplicitTransactions

@@ -5,11 +5,11 @@ import struct
 import pytest
 import trio
 
-from mynode.actors.auxiliary import reaper
 from mynode.base import tape
 from mynode.base.sql_errors import SqlError
 from mynode.client import journal
 from mynode.machine.machine import Machine
+from mynode.server.jobs import reaper
 from mynode.server.postgres.replies import message
 from mynode.session.backends import Backends
 from tests.integration.test_lasting_client import roaming

@@ -9,12 +9,12 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.cluster_client import ANSWER_PATIENCE_S
-from mynode.actors.shared.pace import PATIENCE_S
 from mynode.base.errors import NoQuorumError, OperationRefusedError
 from mynode.mvcc.retention import watermark
 from mynode.raft.effects import Role
 from mynode.raft.membership import ChangeKind
+from mynode.server.requests.cluster_client import ANSWER_PATIENCE_S
+from mynode.server.space.pace import PATIENCE_S
 from mynode.tools.cluster.admin.verdict import leader_with_quorum
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_members import CREATE, change, voters

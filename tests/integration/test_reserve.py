@@ -5,7 +5,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
-from mynode.actors.plumbing.space import DiskSpace
+from mynode.actors.state_machine.space import DiskSpace
 from mynode.base.disk.temporary import BlockFile
 from mynode.base.errors import DiskFullError
 from mynode.base.limits import KIB, MIB

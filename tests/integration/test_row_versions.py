@@ -2,10 +2,10 @@
 
 import trio
 
-from mynode.actors.auxiliary.reaper import SILENCE_S
 from mynode.machine.succession import inherited
 from mynode.mvcc.keyspace import ID_OFFSET, INDEXES, ROWS, is_note
 from mynode.mvcc.row_versions import id_of
+from mynode.server.jobs.reaper import SILENCE_S
 from mynode.session.backends import Backends
 from tests.support.waiting import users
 

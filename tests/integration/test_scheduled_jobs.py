@@ -7,8 +7,8 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
-from mynode.actors.cron.jobs import Jobs
 from mynode.base.sql_errors import InsufficientPrivilegeError
+from mynode.server.jobs.cron.jobs import Jobs
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_cluster_identity import newest, restore
 from tests.integration.test_export import succeed

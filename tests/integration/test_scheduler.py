@@ -9,7 +9,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.shared.scheduler import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, Scheduler, Seat
+from mynode.actors.sql_session.scheduler import ANSWER_S, FEW_TURNS, PATIENCE_S, SMALL_BYTES, Scheduler, Seat
 from mynode.base.errors import QueryMemoryError
 from mynode.base.limits import MIB
 from mynode.loop.watch import LoopWatch

@@ -6,7 +6,7 @@ import pytest
 import trio
 
 import mynode
-from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
+from mynode.actors.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.base.errors import MyNodeError, NoQuorumError, ProtocolViolationError
 from mynode.relation.counter_records import Grant, Numbering, SequenceState, TakeNumbers, WriteState
 from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_messages

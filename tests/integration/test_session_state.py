@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.shared.scheduler import Scheduler, Seat
+from mynode.actors.sql_session.scheduler import Scheduler, Seat
 from mynode.base.errors import NoQuorumError, OutcomeUnknownError, QueryCanceledError
 from mynode.base.pausing import counted_turns
 from mynode.base.sql_errors import (

@@ -6,8 +6,8 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.connection import REFUSALS
 from mynode.actors.protocol import FRONT_REQUESTS
+from mynode.actors.rpc_front.connection import REFUSALS
 from mynode.base.limits import CONNECTION_OUTBOX_REPLIES
 from mynode.session.api import CancelRequest, CloseRequest, StatementRequest
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient

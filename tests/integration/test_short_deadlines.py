@@ -5,7 +5,7 @@ from dataclasses import replace
 import pytest
 import trio
 
-from mynode.actors.plumbing.open_session import Timeouts
+from mynode.actors.sql_session.open_session import Timeouts
 from tests.support.crowd import INSERT, crowd_on, watch_batches
 
 short = pytest.fixture(watch_batches, autouse=True, name="short")

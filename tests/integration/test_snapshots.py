@@ -184,7 +184,7 @@ async def test_a_cluster_restarts_with_cut_logs(autojump_clock: MockClock) -> No
 async def test_a_part_that_nobody_goes_on_with_is_deleted(
     autojump_clock: MockClock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("mynode.actors.auxiliary.checkpointer.SNAPSHOT_IDLE_S", SNAPSHOT_IDLE_S)
+    monkeypatch.setattr("mynode.actors.state_machine.checkpointer.SNAPSHOT_IDLE_S", SNAPSHOT_IDLE_S)
     async with small_logs(8) as cluster:
         await write(cluster, 0, 5)
         node_id = await a_follower(cluster)

@@ -7,8 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
-from mynode.actors.auxiliary import counts_keeper
-from mynode.actors.auxiliary.checkpointer import CHECKPOINT_INTERVAL_S
+from mynode.actors.state_machine.checkpointer import CHECKPOINT_INTERVAL_S
 from mynode.base.errors import SnapshotTooOldError
 from mynode.base.limits import MIB
 from mynode.base.sql_errors import ActiveTransactionError, InsufficientPrivilegeError, UndefinedTableError
@@ -18,6 +17,7 @@ from mynode.mvcc.keyspace import CATALOG, ROWS
 from mynode.mvcc.retention import retention_of
 from mynode.relation.catalog import Catalog
 from mynode.server.backup.extraction import Extraction
+from mynode.server.jobs import counts_keeper
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 
 DISCARD = "VACUUM (FULL, DISCARD_HISTORY)"

@@ -6,7 +6,7 @@ from itertools import count
 import pytest
 import trio
 
-from mynode.actors.plumbing.logins import Logins
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.disk.ballast import BALLAST_FILE
 from mynode.base.errors import DiskError, NoQuorumError
 from mynode.base.limits import KIB, MIB

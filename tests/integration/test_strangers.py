@@ -13,7 +13,7 @@ from grpclib.const import Cardinality, Handler
 from grpclib.exceptions import GRPCError, StreamTerminatedError
 from grpclib.server import Server, Stream
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, NodeRefusedError
 from mynode.base.security.cluster_token import PROOF, ClusterToken, Greeting

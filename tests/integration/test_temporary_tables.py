@@ -19,7 +19,7 @@ def left(node: Node) -> int:
 async def test_temporary_tables_are_dropped_when_their_session_or_node_ends(
     autojump_clock: MockClock, monkeypatch
 ) -> None:
-    monkeypatch.setattr("mynode.actors.auxiliary.sweeper.INTERVAL_S", INTERVAL_S)
+    monkeypatch.setattr("mynode.server.jobs.sweeper.INTERVAL_S", INTERVAL_S)
     async with trio.open_nursery() as nursery:
         cluster = InProcessCluster(3, seed=1, nursery=nursery)
         await cluster.start_all()

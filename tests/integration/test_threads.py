@@ -6,7 +6,7 @@ import pytest
 import trio
 from trio._core import _thread_cache
 
-from mynode.actors.plumbing.threads import NoThreadError, in_thread, only_in_thread
+from mynode.loop.threads import NoThreadError, in_thread, only_in_thread
 
 
 @pytest.fixture

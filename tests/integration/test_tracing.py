@@ -10,7 +10,7 @@ import trio
 from structlog.testing import capture_logs
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.server.observability import spans
 from mynode.session.api import Row
 from mynode.session.tracing import EXPLANATIONS, Point

@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.open_session import Timeouts
+from mynode.actors.sql_session.open_session import Timeouts
 from mynode.base.errors import NoQuorumError, OutcomeUnknownError
 from mynode.base.ids import NodeId
 from mynode.base.sql_errors import (

@@ -6,8 +6,7 @@ from unittest.mock import AsyncMock, patch
 import pytest
 import trio
 
-from mynode.actors.jobs.trial_keeper import ENDING_PATIENCE_S, RETRY_S, TrialKeeper
-from mynode.actors.plumbing.ports import ClockReading, TrialStatus
+from mynode.actors.ports import ClockReading, TrialStatus
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskFullError, MyNodeError, NotYetError
 from mynode.base.versions import FORMAT, PREVIOUS_FORMAT
@@ -15,6 +14,7 @@ from mynode.mvcc.cluster_version import has_newest_format
 from mynode.mvcc.keyspace import TRIAL
 from mynode.mvcc.trial import BEGINNING, Trial, trial_of
 from mynode.raft.membership import ChangeKind, MembershipChange
+from mynode.server.membership.trial_keeper import ENDING_PATIENCE_S, RETRY_S, TrialKeeper
 from mynode.storage.data_directory import claim, required_format
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.integration.test_cluster_version import greet, records, restart, store
@@ -87,7 +87,7 @@ async def test_the_trial_lasts_a_day(nursery, autojump_clock):
 
 
 async def test_the_elapsed_time_survives_restarts_and_new_leaders(nursery, autojump_clock, monkeypatch):
-    monkeypatch.setattr("mynode.actors.jobs.trial_keeper.STORE_S", 20)
+    monkeypatch.setattr("mynode.server.membership.trial_keeper.STORE_S", 20)
     cluster = await upgraded(nursery, "1min")
     await trio.sleep(25)
     await lead(cluster, 2)
@@ -209,7 +209,7 @@ async def test_a_node_that_has_confirmed_keeps_its_word_after_a_restart(nursery,
     assert await cluster.nodes[1].finish_upgrade()
     for node in list(cluster.nodes):
         await cluster.crash(node)
-    with patch("mynode.actors.jobs.trial_keeper.is_founded", return_value=True), founded_by_release():
+    with patch("mynode.server.membership.trial_keeper.is_founded", return_value=True), founded_by_release():
         await cluster.start(2)
         await trio.sleep(60)
     assert directories(cluster) == [FORMAT] * 3
@@ -217,7 +217,7 @@ async def test_a_node_that_has_confirmed_keeps_its_word_after_a_restart(nursery,
 
 async def test_a_full_disk_puts_off_the_end(nursery, autojump_clock):
     cluster = await upgraded(nursery, "10s")
-    with patch("mynode.actors.jobs.trial_keeper.require_format", side_effect=DiskFullError("it is full")):
+    with patch("mynode.server.membership.trial_keeper.require_format", side_effect=DiskFullError("it is full")):
         await trio.sleep(15 + ENDING_PATIENCE_S)
     await trio.sleep(2)
     assert (records(cluster), directories(cluster)) == (ON_TRIAL, [PREVIOUS_FORMAT] * 3)

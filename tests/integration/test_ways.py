@@ -6,7 +6,7 @@ from functools import partial
 import pytest
 import trio
 
-from mynode.actors.plumbing.state_access import StateAccess
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.session.api import CancelRequest
 from mynode.tools.verification.simulation.in_process import LATENCY_S
 from tests.support.crowd import COUNT, INSERT, crowd_on, watch_batches

@@ -14,7 +14,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.mailbox import Reply
+from mynode.actors.inbox import Reply
 from mynode.base.errors import CorruptionError, OutcomeUnknownError
 from mynode.client.proxy import Route, open_proxy
 from mynode.machine.commands import EndIdsCommand

@@ -52,7 +52,7 @@ async def test_the_copy_holds_its_constraints_and_ends_equal(
         commit_without_events(monkeypatch, has_log=not is_large)
     node = await InProcessCluster(1, seed=seed, nursery=nursery, work_bytes=200 if is_large else 2**22).start(1)
     if is_large:
-        monkeypatch.setattr("mynode.actors.plumbing.slot_client.SPILLED_WRITES_BYTES", 100)
+        monkeypatch.setattr("mynode.server.replication.slot_client.SPILLED_WRITES_BYTES", 100)
     client = SqlClient(node)
     for sql in (*Reshuffles.tables, "SELECT pg_create_logical_replication_slot('s', 'pgoutput')"):
         await client.execute(sql)

@@ -22,13 +22,12 @@ import mynode.relation.number_keeper
 import mynode.session.arrival
 import mynode.transactions.advisory
 import mynode.transactions.gate
-from mynode.actors.auxiliary.batcher import BatcherActor
-from mynode.actors.auxiliary.checkpointer import CheckpointerActor
-from mynode.actors.jobs.collector import Collector
-from mynode.actors.plumbing.lock_service import LockService
-from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.sql_session import StatementRunner
-from mynode.actors.state_machine import StateMachineActor
+from mynode.actors.rpc_front.batcher import BatcherActor
+from mynode.actors.rpc_front.lock_service import LockService
+from mynode.actors.sql_session.actor import StatementRunner
+from mynode.actors.state_machine.actor import StateMachineActor
+from mynode.actors.state_machine.checkpointer import CheckpointerActor
+from mynode.actors.state_machine.state_access import StateAccess
 from mynode.base.disk.memory import MemoryFile
 from mynode.base.tape import Tape
 from mynode.client.conversation import Conversation
@@ -41,6 +40,7 @@ from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.writeset import WriteSet
 from mynode.server.postgres.connection import PostgresConnection
 from mynode.server.postgres.session import PostgresSession
+from mynode.server.space.collector import Collector
 from mynode.server.workers.branches import Router
 from mynode.server.workers.deputy import Deputy
 from mynode.server.workers.feed import Feed

@@ -7,14 +7,14 @@ from random import Random
 import pytest
 import trio
 
-from mynode.actors.plumbing.ports import Applicant
-from mynode.actors.plumbing.roster_client import DEAD_S
+from mynode.actors.ports import Applicant
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError, NotLeaderError, NotYetError, OperationRefusedError
 from mynode.base.security.authority import Key
 from mynode.base.security.keyring import KEY_FILE, ROSTER_FILE, Keyring, first_roster
 from mynode.mvcc.roster import roster_of
 from mynode.raft.membership import ChangeKind, MembershipChange
+from mynode.server.membership.roster_client import DEAD_S
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient
 from tests.support.examples import seeds
 
@@ -147,7 +147,7 @@ async def test_a_repeated_rotation_completes_the_first(nursery, tmp_path, monkey
                 if (tmp_path / "backup" / "manifest").exists():
                     break
                 await trio.sleep(0.05)
-        monkeypatch.setattr("mynode.actors.plumbing.roster_client.alter_system", fail)
+        monkeypatch.setattr("mynode.server.membership.roster_client.alter_system", fail)
         with pytest.raises(NotLeaderError):
             await leader.roster.rotate(key, {})
         monkeypatch.undo()

@@ -12,8 +12,8 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
-from mynode.actors.sql_session import StatementRunner
+from mynode.actors.sql_session.actor import StatementRunner
+from mynode.actors.sql_session.open_session import DEFAULT_TIMEOUTS, OpenSession, Timeouts
 from mynode.base.pausing import Pause, counted_turns
 from mynode.session.api import Row, StatementReply, StatementRequest, Value
 from mynode.tools.verification.simulation.in_process import InProcessCluster, SqlClient

@@ -28,7 +28,7 @@ from typing import Final, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import SessionId

@@ -42,7 +42,7 @@ def commit_without_events(monkeypatch, *, has_log):
         return [(STATEMENTS, encode((entries, {}, (), writes.taken_id)))] if entries or writes.taken_id else []
 
     only_optional = SimpleNamespace(**dict.fromkeys(Recording.__members__, Recording.OPTIONAL))
-    monkeypatch.setattr("mynode.actors.plumbing.slot_client.Recording", only_optional)
+    monkeypatch.setattr("mynode.server.replication.slot_client.Recording", only_optional)
     monkeypatch.setattr(Recorder, "_record", _record)
     monkeypatch.setattr(Recorder, "_add", _add if has_log else lambda *_: None)
     monkeypatch.setattr(Events, "define", lambda events, _key, _value: events.add(encode([])))

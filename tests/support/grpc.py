@@ -26,8 +26,8 @@ from google.protobuf import descriptor_pool, message_factory
 from google.protobuf.descriptor_pb2 import FileDescriptorSet
 from google.protobuf.message import Message
 
-from mynode.actors.plumbing.logins import Authentication
-from mynode.actors.plumbing.ports import NodeIdentity, SessionPort
+from mynode.actors.ports import NodeIdentity, SessionPort
+from mynode.actors.rpc_front.logins import Authentication
 from mynode.base.address import Address
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.cluster_token import ClusterToken

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 import trio
 
-from mynode.actors.plumbing.ports import (
+from mynode.actors.ports import (
     Hello,
     Members,
     MemberStatus,

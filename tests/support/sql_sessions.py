@@ -258,7 +258,7 @@ def _in_context(steps, context):
 
 
 def _driven[Effect, T](steps: Generator[Effect, Answer, T], perform: Callable[[Effect], Answer]) -> T:
-    """`mynode.actors.plumbing.driving.drive`, without waits."""
+    """`mynode.actors.sql_session.driving.drive`, without waits."""
     answer: Answer = None
     error: MyNodeError | None = None
     while True:

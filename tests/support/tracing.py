@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from unittest.mock import Mock
 
-from mynode.actors.shared.tracer import Tracer
+from mynode.actors.tracer import Tracer
 from mynode.raft.membership import Membership
 
 

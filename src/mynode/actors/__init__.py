@@ -1,6 +1,13 @@
-"""The actors of a node. Each has a task and an inbox. It schedules the work of sync classes in lower layers.
+"""The five actors of a node. Each schedules the work of sync classes in lower layers.
 
-Four actors carry every statement: `rpc_front` (with `sql_session`), `raft`, `log_store` and `state_machine`. `protocol`
-lists their messages. `auxiliary` has the other actors, and `plumbing` the parts from which actors are built. Of the
-layers below this one, only `mynode.loop` uses Trio.
+| package         | does                                                                          |
+|-----------------|-------------------------------------------------------------------------------|
+| `rpc_front`     | owns the sessions, and on the leader the lock table and the group commit      |
+| `sql_session`   | runs their statements                                                         |
+| `raft`          | steps the Raft core, and talks to the other nodes                             |
+| `log_store`     | appends to the raft log, and syncs it                                         |
+| `state_machine` | applies committed entries, publishes read views, and writes checkpoints       |
+
+Each package has its `actor`, and that actor's parts. `protocol` lists the messages, and `inbox` carries them. The other
+modules here are what all actors publish or are given. Of the layers below this one, only `mynode.loop` uses Trio.
 """

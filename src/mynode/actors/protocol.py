@@ -18,7 +18,8 @@
 | reaper           | `WakeUp`           | it is about to wake anyway              |                                |
 
 sql_session runs the statements that rpc_front has taken, and gets its answers through the same inbox.
-The locks are a part of rpc_front (`plumbing.lock_service`), but have an inbox of their own, which clients cannot fill.
+The locks are a part of rpc_front (`actors.rpc_front.lock_service`), but have an inbox of their own, which clients
+cannot fill.
 
 The last column only points down the table, so no two actors can wait for each other. Raft never waits for the disk: if
 log_store or checkpointer is full, it keeps the message. A `Reply` always has room for its answer. Messages that must
@@ -37,11 +38,11 @@ from typing import Any, Final, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.cluster_messages import ClusterMessage, RequestBody, Result
-from mynode.actors.plumbing.connection import Connection
-from mynode.actors.plumbing.mailbox import Forwarded, Reply
-from mynode.actors.plumbing.ports import PeerMessage, Refuse
-from mynode.actors.plumbing.room import Room
+from mynode.actors.cluster_messages import ClusterMessage, RequestBody, Result
+from mynode.actors.inbox import Forwarded, Reply
+from mynode.actors.ports import PeerMessage, Refuse
+from mynode.actors.rpc_front.connection import Connection
+from mynode.actors.state_machine.room import Room
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Term

@@ -31,7 +31,7 @@ ProposalId: TypeAlias = bytes
 
 TRACED: Final = b"\xff"
 """The ids of traced proposals begin with this byte, and are random otherwise. No other id does; see
-`actors.shared.tracer`.
+`actors.tracer`.
 """
 
 SessionId: TypeAlias = bytes

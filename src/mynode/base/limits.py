@@ -382,7 +382,7 @@ MAX_LOG_MARGIN_BYTES: Final = 256 * MIB
 """Entries that no node is known to need are kept only while the log is shorter than a snapshot, within these bounds."""
 MIN_RESERVE_BYTES: Final = 16 * MIB
 MAX_RESERVE_BYTES: Final = 256 * MIB
-"""The room that a node keeps on its disk, unless that is small; see `actors.plumbing.room`."""
+"""The room that a node keeps on its disk, unless that is small; see `actors.state_machine.room`."""
 SEGMENT_RESERVE_BYTES: Final = 64 * KIB
 """How far the newest segment's file is filled with zeros in advance."""
 

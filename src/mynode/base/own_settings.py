@@ -5,10 +5,10 @@ on the search path that fit better than the built-in ones, and can store default
 
 | who                                   | opens its sessions with                       |
 |---------------------------------------|-----------------------------------------------|
-| a node's jobs                         | `actors.plumbing.own_statements.OwnSession`   |
+| a node's jobs                         | `server.jobs.own_statements.OwnSession`   |
 | commands with MyNode's own client     | `client.own_sessions.own_session`             |
 | import, undo and restore-database     | `tools.importer.servers.connect`                    |
-| the subscriber, on its source         | `actors.subscriber.publisher.publisher_of`    |
+| the subscriber, on its source         | `server.replication.subscriber.publisher.publisher_of`    |
 
 No path protects against an owner's casts, checks, triggers and views. So these sessions cast no value of a user's
 type, and a table's code runs with the rights of its owner (`sql.runtime.acting`).

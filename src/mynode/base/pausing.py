@@ -142,7 +142,7 @@ def can_wait() -> bool:
 
 
 class NodeRequest(Frozen):
-    """The base class of effects that code below the session layer waits for. See `actors.plumbing.cluster_services`."""
+    """The base class of effects that code below the session layer waits for. See `server.sessions.cluster_services`."""
 
 
 class GoOn(NodeRequest):

@@ -11,7 +11,7 @@ from typing import Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NodeSilentError
 from mynode.base.ids import SessionId, Version
 from mynode.client.options import ClientOptions

@@ -10,7 +10,6 @@ from typing import Final, TypeAlias
 
 import trio
 
-from mynode.actors.shared.alarms import Alarms
 from mynode.base.errors import (
     ClientClosedError,
     ClusterReplacedError,
@@ -28,6 +27,7 @@ from mynode.client.link import Link
 from mynode.client.options import ClientOptions
 from mynode.client.status import StatusReport
 from mynode.client.transport import Transport
+from mynode.loop.alarms import Alarms
 from mynode.session.api import KnownMembers
 
 MakeTransport: TypeAlias = Callable[[str], Transport]

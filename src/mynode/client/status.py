@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 

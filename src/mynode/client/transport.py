@@ -5,7 +5,7 @@ from __future__ import annotations
 from collections.abc import Callable, Sequence
 from typing import Protocol
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.loop.dispatcher import Dispatcher, Wait
 from mynode.mvcc.cluster_identity import ClusterIdentity
 from mynode.session.api import KnownMembers

@@ -1,4 +1,4 @@
-"""How much disk space a command needs, and how much of the reserve it may take. See `actors.plumbing.space`.
+"""How much disk space a command needs, and how much of the reserve it may take. See `actors.state_machine.space`.
 
 These are estimates for whoever proposes a command. The state machine never looks at them, nor at free space.
 """

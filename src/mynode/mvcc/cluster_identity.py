@@ -1,7 +1,8 @@
 """The identity of a cluster: a random id that tells it from every other, even from one with the same `cluster_id`.
 
-The leader draws it once all members run a release that knows it (`actors.jobs.upgrader`). A restore or a recovery draws
-a new one, and keeps the old one as an ancestor (`machine.succession`). Clients compare it (`client.known_cluster`).
+The leader draws it once all members run a release that knows it (`server.membership.upgrader`). A restore or a recovery
+draws a new one, and keeps the old one as an ancestor (`machine.succession`). Clients compare it
+(`client.known_cluster`).
 
 Invariant: once a cluster has an identity, that never changes.
 """

@@ -6,7 +6,7 @@ The state machine lists them in one record, `keyspace.TAKEN_IDS`: a msgpack map 
 |------------------------------------------|--------------------------------------------------------|
 | `TakeIdCommand`                          | adds its own index, or gives a listed one another node |
 | `TransactionCommand` with a taken index  | removes that index; conflicts if it is not listed      |
-| `EndIdsCommand`                          | removes these indexes; see `actors.auxiliary.reaper`   |
+| `EndIdsCommand`                          | removes these indexes; see `server.jobs.reaper`   |
 
 Invariant: nothing commits after a version under an id up to that version, unless the list has it at that version. So a
 snapshot follows from a view alone, and anybody may end any id: at worst its transaction fails with 40001.

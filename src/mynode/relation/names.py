@@ -14,7 +14,7 @@ is the name alone, because databases that are older than schemas have all their 
 
 Temporary tables are in a schema of their session, such as `pg_temp_2_8d0c4b71a3f0` on node 2. The session's statements
 can call it `pg_temp`. It comes first on the session's path, unless `search_path` lists `pg_temp` elsewhere. The node
-drops it when the session has ended (`actors.auxiliary.sweeper`).
+drops it when the session has ended (`server.jobs.sweeper`).
 """
 
 from __future__ import annotations

@@ -35,7 +35,7 @@ class BatchedCommit(Frozen, tag=2):
 
     Attributes:
         keys, ranges, present: its `ReadSet`.
-        took_s: the time since its BEGIN; see `actors.plumbing.commit_delay`.
+        took_s: the time since its BEGIN; see `actors.rpc_front.commit_delay`.
     """
 
     session: SessionId

@@ -22,7 +22,7 @@ class ReadFigures(Frozen):
 
 
 class Host:
-    """This class is the host of sessions without a node, as in tests. A node has `actors.plumbing.host.NodeHost`.
+    """This class is the host of sessions without a node, as in tests. A node has `server.sessions.host.NodeHost`.
 
     The methods that wait raise the errors of `base.pausing.wait_for`.
     """

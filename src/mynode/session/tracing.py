@@ -14,7 +14,7 @@ After `SET tracing = on`, a session traces its statements, and SHOW TRACE shows 
     ...
 
 The session notes its own steps, between the effects that it yields. The other nodes recognize the entry by its proposal
-id; see `actors.shared.tracer`. A statement that is not traced costs each node one comparison.
+id; see `actors.tracer`. A statement that is not traced costs each node one comparison.
 
 Times come from each node's clock (`base.cluster_clock`). If clocks differ, steps on different machines may appear out
 of order.
@@ -77,7 +77,7 @@ EXPLANATIONS: Final[Mapping[Point, Explanation]] = {
     Point.VIEWED: Explanation(
         "The session got a read view of the data. For a query, a majority first confirmed the leader.",
         "reads.md",
-        "mynode.actors.plumbing.state_access.StateAccess.open_fresh_view",
+        "mynode.actors.state_machine.state_access.StateAccess.open_fresh_view",
     ),
     Point.PLANNED: Explanation(
         "Names are resolved against the catalog, and the plan is ready.",
@@ -87,7 +87,7 @@ EXPLANATIONS: Final[Mapping[Point, Explanation]] = {
     Point.PROPOSED: Explanation(
         "The statement ran on the view. What it read and wrote is sent to the leader as one entry.",
         "transactions.md",
-        "mynode.actors.plumbing.state_access.StateAccess.propose",
+        "mynode.actors.state_machine.state_access.StateAccess.propose",
     ),
     Point.APPENDED: Explanation(
         "The entry is in the node's log, but not yet safe on its disk.",

@@ -1,4 +1,4 @@
-"""VACUUM FULL. The statement checks its tables and its user; `actors.plumbing.cleaner` does the work."""
+"""VACUUM FULL. The statement checks its tables and its user; `server.space.cleaner` does the work."""
 
 from __future__ import annotations
 

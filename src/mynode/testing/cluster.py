@@ -20,7 +20,7 @@ from typing import Protocol, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.ids import NodeId
 from mynode.base.invariant import invariant

@@ -1,4 +1,4 @@
-"""What remains to be converted once all nodes are upgraded. `actors.jobs.upgrader` carries it out.
+"""What remains to be converted once all nodes are upgraded. `server.membership.upgrader` carries it out.
 
 A step looks at the catalog of one database, and returns a task for each object that still has an old form. A task is
 an ordinary statement, so it is replicated, waits for locks, and takes effect once.

@@ -6,7 +6,7 @@ import json
 from dataclasses import replace
 from unittest.mock import Mock
 
-from mynode.actors.plumbing.ports import TrialStatus
+from mynode.actors.ports import TrialStatus
 from mynode.raft.effects import Role
 from mynode.server.rpc.status import status_from_message, status_to_message
 from mynode.tools.cluster.admin.status import show_status, status_rows, troubles

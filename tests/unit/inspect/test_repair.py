@@ -7,7 +7,7 @@ from pathlib import Path
 
 import pytest
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.errors import CorruptionError
 from mynode.base.process.exit_codes import EXIT_DAMAGED, exit_code
 from mynode.server.node import open_files

@@ -6,7 +6,7 @@ import pytest
 import trio
 from trio.testing import wait_all_tasks_blocked
 
-from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.inbox import Inbox
 from mynode.loop.dispatcher import MOST_TURNS, Dispatcher
 
 

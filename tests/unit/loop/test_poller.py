@@ -7,7 +7,7 @@ from contextlib import asynccontextmanager
 import pytest
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox
+from mynode.actors.inbox import Inbox
 from mynode.loop.dispatcher import after_next_poll
 from mynode.loop.poller import READABLE, WRITABLE, EpollPoller, open_helpers, open_poller, trios_waits
 from mynode.loop.sockets import PolledSocket

@@ -10,7 +10,7 @@ import pytest
 import trio
 from trio.testing import MockClock
 
-from mynode.actors.plumbing.ports import ClockReading, PeerMessage
+from mynode.actors.ports import ClockReading, PeerMessage
 from mynode.base.address import Address
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import ConfigError, ConnectionFailedError, DiskFullError

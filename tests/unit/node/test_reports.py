@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.raft.effects import PeerProgress, RaftStatus, Role
 from mynode.raft.membership import Membership
 from mynode.server.node.reports import members_report

@@ -3,7 +3,7 @@ from __future__ import annotations
 import msgpack
 import pytest
 
-from mynode.actors.plumbing.ports import ClockReading, PeerMessage, TraceRequest, TraceResponse
+from mynode.actors.ports import ClockReading, PeerMessage, TraceRequest, TraceResponse
 from mynode.base.errors import ProtocolViolationError
 from mynode.mvcc.locks import FOR_UPDATE
 from mynode.raft.messages import TimeoutNow

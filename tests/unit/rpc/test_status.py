@@ -6,7 +6,7 @@ from dataclasses import replace
 
 import pytest
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.errors import ProtocolViolationError
 from mynode.raft.effects import Role
 from mynode.server.rpc.generated.mynode import v1

@@ -2,7 +2,7 @@
 
 import pytest
 
-from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
+from mynode.actors.cluster_messages import ClusterRequest, ClusterResponse
 from mynode.base.limits import LONG_TEXTS_CHARS
 from mynode.base.measures import Measures
 from mynode.server.rpc.peer_codec import decode_peer_messages, encode_peer_batch

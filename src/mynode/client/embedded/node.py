@@ -9,10 +9,10 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.disk_thread import disk_thread
-from mynode.actors.plumbing.logins import Caller, Logins
-from mynode.actors.plumbing.ports import NodeIdentity, NodeStatus, SessionPort
-from mynode.actors.plumbing.relay import Relay
+from mynode.actors.log_store.disk_thread import disk_thread
+from mynode.actors.ports import NodeIdentity, NodeStatus, SessionPort
+from mynode.actors.rpc_front.logins import Caller, Logins
+from mynode.actors.rpc_front.relay import Relay
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError, DataDirectoryError, ShuttingDownError
 from mynode.relation.roles import SUPERUSER

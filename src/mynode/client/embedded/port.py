@@ -13,8 +13,8 @@ from typing import override
 
 import trio
 
-from mynode.actors.plumbing.logins import Caller, Logins
-from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.ports import SessionPort
+from mynode.actors.rpc_front.logins import Caller, Logins
 from mynode.base.ids import DEFAULT_DATABASE
 from mynode.base.process.forks import keep_from_children
 from mynode.base.process.open_files import connections_per_protocol

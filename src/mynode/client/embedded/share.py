@@ -12,7 +12,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.errors import ConnectionFailedError, DataDirectoryError, MyNodeError
 from mynode.client.embedded.hosts import Host, answered, in_this_loop, join
 from mynode.client.transport import TransportStream

@@ -9,7 +9,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.logins import Caller
+from mynode.actors.rpc_front.logins import Caller
 from mynode.base.errors import ConnectionFailedError, MyNodeError, NoQuorumError
 from mynode.base.invariant import unreachable
 from mynode.client.backoff import Backoff

@@ -1,1 +1,1 @@
-"""Full and incremental backups of a cluster's state, and new clusters built from them."""
+"""Backups: their files, the continuous backup and its writer, and new clusters built from them."""

@@ -21,8 +21,8 @@ from typing import Final
 import h11
 import trio
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import ClusterPort
+from mynode.actors.ports import ClusterPort
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.errors import MyNodeError, NotProvenError
 from mynode.base.security.access import read_credentials
 from mynode.base.security.keyring import Keyring

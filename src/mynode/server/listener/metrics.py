@@ -9,7 +9,7 @@ from prometheus_client import CONTENT_TYPE_LATEST, CollectorRegistry, ProcessCol
 from prometheus_client.core import CounterMetricFamily, GaugeMetricFamily, HistogramMetricFamily, Metric
 from prometheus_client.registry import Collector
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.measures import BOUNDS_S, Durations, Measures
 from mynode.raft.effects import Role
 

@@ -28,8 +28,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.logins import Authentication, Logins
-from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort, WorkerPort
+from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort, WorkerPort
+from mynode.actors.rpc_front.logins import Authentication, Logins
 from mynode.base.address import Address
 from mynode.base.errors import AddressNotYetFreeError, ConfigError
 from mynode.base.limits import DEAD_CLIENT_S, LOGIN_TIMEOUT_S, MAX_CONNECTIONS, MAX_UNKNOWN_CONNECTIONS
@@ -91,7 +91,7 @@ async def serve(
         certificates: for TLS. With them, other nodes must have certificates, too.
         allows_plain: whether clients may connect without TLS.
         workers: may take clients of PostgreSQL's protocol.
-        authentication, trusts_network: see `actors.plumbing.logins`.
+        authentication, trusts_network: see `actors.rpc_front.logins`.
 
     Raises:
         AddressInUseError: another process listens there.

@@ -9,7 +9,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.shared.scheduler import Scheduler
+from mynode.actors.sql_session.scheduler import Scheduler
 from mynode.base.caches import BUDGET
 from mynode.base.limits import MIB
 from mynode.base.memory_accounts import MemoryAccount

@@ -18,7 +18,7 @@ from dataclasses import dataclass, field
 
 import trio
 
-from mynode.actors.plumbing.ports import PeerMessage, PeerStream, PeerTransport
+from mynode.actors.ports import PeerMessage, PeerStream, PeerTransport
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError
 from mynode.base.ids import Incarnation, NodeId

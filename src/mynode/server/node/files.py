@@ -6,7 +6,7 @@ from collections.abc import Iterator
 from contextlib import closing, contextmanager
 from pathlib import Path
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.disk import Disk
 from mynode.base.disk.ballast import BallastedDisk
 from mynode.base.errors import CorruptionError

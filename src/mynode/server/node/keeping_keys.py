@@ -7,12 +7,12 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.threads import in_thread
 from mynode.base.errors import RemovedError
 from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.base.security.keyring import RENEWAL, Keyring
+from mynode.loop.threads import in_thread
 from mynode.mvcc.roster import roster_of
 from mynode.server.node.node import Node
 

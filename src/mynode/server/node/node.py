@@ -14,31 +14,11 @@ from typing import Final
 import trio
 from trio_util import AsyncValue, periodic, wait_any
 
-from mynode.actors.auxiliary.batcher import BatcherActor
-from mynode.actors.auxiliary.checkpointer import CheckpointerActor
-from mynode.actors.auxiliary.cluster_requests import ClusterRequestsActor
-from mynode.actors.auxiliary.counts_keeper import CountsKeeperActor
-from mynode.actors.auxiliary.reaper import ReaperActor
-from mynode.actors.auxiliary.sequences import SequencesActor
-from mynode.actors.auxiliary.space import SpaceActor
-from mynode.actors.auxiliary.sweeper import SweeperActor
-from mynode.actors.jobs.analyzer import Analyzer
-from mynode.actors.jobs.archiver import Archiver, BackupAge
-from mynode.actors.jobs.collector import Collector
-from mynode.actors.jobs.cron import Cron
-from mynode.actors.jobs.founder import Founder
-from mynode.actors.jobs.slot_watcher import SlotLimits, SlotWatcher
-from mynode.actors.jobs.subscriber import Subscriber, subscription_warnings
-from mynode.actors.jobs.trial_keeper import Stopwatch, TrialKeeper
-from mynode.actors.jobs.upgrader import Upgrader
-from mynode.actors.log_store import LogStoreActor
-from mynode.actors.plumbing.backup_settings import BackupSettings
-from mynode.actors.plumbing.cluster_messages import ClusterRequest, ClusterResponse
-from mynode.actors.plumbing.lock_service import LockService
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.newest_view import NewestView
-from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.actors.plumbing.ports import (
+from mynode.actors.cluster_messages import ClusterRequest, ClusterResponse
+from mynode.actors.health import Health, Trouble
+from mynode.actors.inbox import Inbox, Reply
+from mynode.actors.log_store.actor import LogStoreActor
+from mynode.actors.ports import (
     ClockReading,
     Hello,
     Members,
@@ -51,13 +31,6 @@ from mynode.actors.plumbing.ports import (
     TraceRequest,
     TraceResponse,
 )
-from mynode.actors.plumbing.published import Published, PublishedRaft
-from mynode.actors.plumbing.raft_client import RaftClient
-from mynode.actors.plumbing.room import Room
-from mynode.actors.plumbing.space import DiskSpace, PageNeeds
-from mynode.actors.plumbing.ticker import Ticker
-from mynode.actors.plumbing.trial_client import TrialClient
-from mynode.actors.plumbing.workers import NO_WORKERS
 from mynode.actors.protocol import (
     BATCHER_INBOX,
     LOCKS_INBOX,
@@ -94,17 +67,22 @@ from mynode.actors.protocol import (
     StoreCounts,
     WakeUp,
 )
-from mynode.actors.raft import RaftActor
-from mynode.actors.shared.counters import LeaderCounters
-from mynode.actors.shared.gate_preview import GatePreview
-from mynode.actors.shared.health import Health, Trouble
-from mynode.actors.shared.links import PeerLinks
-from mynode.actors.shared.releases import PeerReleases
-from mynode.actors.shared.term_checks import TermChecks
-from mynode.actors.shared.timekeeper import Timekeeper
-from mynode.actors.shared.tracer import Tracer
-from mynode.actors.shared.witness import Witness
-from mynode.actors.state_machine import StateMachineActor
+from mynode.actors.published import Published, PublishedRaft
+from mynode.actors.raft.actor import RaftActor
+from mynode.actors.raft.links import PeerLinks
+from mynode.actors.raft.term_checks import TermChecks
+from mynode.actors.raft.ticker import Ticker
+from mynode.actors.rpc_front.batcher import BatcherActor
+from mynode.actors.rpc_front.gate_preview import GatePreview
+from mynode.actors.rpc_front.lock_service import LockService
+from mynode.actors.sql_session.open_session import DEFAULT_TIMEOUTS, Timeouts
+from mynode.actors.state_machine.actor import StateMachineActor
+from mynode.actors.state_machine.checkpointer import CheckpointerActor
+from mynode.actors.state_machine.newest_view import NewestView
+from mynode.actors.state_machine.room import Room
+from mynode.actors.state_machine.space import DiskSpace, PageNeeds
+from mynode.actors.tracer import Tracer
+from mynode.actors.workers import NO_WORKERS
 from mynode.base.address import Address
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.disk.temporary import TemporaryFiles
@@ -133,18 +111,40 @@ from mynode.raft.effects import NO_FORMER_LOG, RaftStatus, Role, Snapshot
 from mynode.raft.events import PeerIntroduced
 from mynode.raft.membership import Membership, MembershipChange, decode_membership
 from mynode.raft.messages import Message, ReadIndexRequest, ReadIndexResponse
+from mynode.server.backup.archiver import Archiver, BackupAge
+from mynode.server.backup.settings import BackupSettings
+from mynode.server.jobs.analyzer import Analyzer
+from mynode.server.jobs.counts_keeper import CountsKeeperActor
+from mynode.server.jobs.cron.scheduler import Cron
+from mynode.server.jobs.reaper import ReaperActor
+from mynode.server.jobs.sweeper import SweeperActor
+from mynode.server.membership.founder import Founder
+from mynode.server.membership.raft_client import RaftClient
+from mynode.server.membership.releases import PeerReleases
+from mynode.server.membership.timekeeper import Timekeeper
+from mynode.server.membership.trial_client import TrialClient
+from mynode.server.membership.trial_keeper import Stopwatch, TrialKeeper
+from mynode.server.membership.upgrader import Upgrader
+from mynode.server.membership.witness import Witness
 from mynode.server.node.files import NodeFiles
 from mynode.server.node.reports import SharedAsk, members_report, status_report
 from mynode.server.node.sql_half import Core, SessionLimits, SqlHalf
 from mynode.server.node.surroundings import Surroundings, Timing
+from mynode.server.replication.slot_watcher import SlotLimits, SlotWatcher
+from mynode.server.replication.subscriptions import Subscriber, subscription_warnings
+from mynode.server.requests.cluster_requests import ClusterRequestsActor
+from mynode.server.sessions.counters import LeaderCounters
+from mynode.server.sessions.sequences import SequencesActor
+from mynode.server.space.collector import Collector
+from mynode.server.space.monitor import SpaceActor
 from mynode.server.workers.messages import Drain
 from mynode.session.batch import Batches
 from mynode.session.batch_messages import BatchAnswers, BatchRequests
 from mynode.storage.data_directory import ever_uses_leases
 from mynode.storage.pages.format import LogPoint
 from mynode.transactions.lock_messages import LockAnswers, LockRequests, TurnedAway
-lazy from mynode.actors.jobs.steward import Steward
-lazy from mynode.actors.plumbing.roster_client import RosterClient
+lazy from mynode.server.membership.roster_client import RosterClient
+lazy from mynode.server.membership.steward import Steward
 lazy from mynode.server.workers.pool import Pool, WorkerSetup
 lazy from mynode.server.workers.supervisor import Supervisor
 
@@ -165,7 +165,7 @@ class Node:
     Args:
         members: the addresses of a new cluster's first voters, including this node; empty if this node joins a running
             cluster. If the raft log or the checkpoint already has a configuration, that decides who the members are,
-            and `mynode.actors.shared.links` explains what the addresses given here still do.
+            and `mynode.actors.raft.links` explains what the addresses given here still do.
         files: the node's open files; the caller closes them.
         checkpoint_entries: a checkpoint begins after this many entries, and this many stay in the log before it.
         timeouts: limits for statements and idle transactions.
@@ -277,7 +277,7 @@ class Node:
         self._reaper_inbox: Inbox[WakeUp] = Inbox(1)
 
     def _make_shared(self, files: NodeFiles) -> None:
-        """The objects of `mynode.actors.shared` that only the core has."""
+        """The shared objects that only the core has."""
         node_id, surroundings, clock = self.node_id, self._surroundings, self.clock
         self.health = Health()
         self._gate = GatePreview()

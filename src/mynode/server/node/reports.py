@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.ports import (
+from mynode.actors.ports import (
     Members,
     MemberStatus,
     NodeIdentity,
@@ -17,9 +17,8 @@ from mynode.actors.plumbing.ports import (
     TrialStatus,
     WorkerStatus,
 )
-from mynode.actors.plumbing.space import DiskSpace
-from mynode.actors.plumbing.voters import standbys_of
 from mynode.actors.protocol import LogStatus
+from mynode.actors.state_machine.space import DiskSpace
 from mynode.base.address import Address
 from mynode.base.ids import NodeId
 from mynode.base.security.roster import Roster
@@ -27,6 +26,7 @@ from mynode.base.versions import __version__
 from mynode.machine.machine import MachineStatus
 from mynode.raft.effects import PeerProgress, RaftStatus, Role
 from mynode.raft.membership import Membership
+from mynode.server.membership.voters import standbys_of
 
 FindAddress: TypeAlias = Callable[[NodeId, Membership], Address | None]
 """Returns a member's address; see `PeerLinks.address`."""

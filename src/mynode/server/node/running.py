@@ -11,10 +11,9 @@ from typing import Final
 import trio
 from trio_util import wait_any
 
-from mynode.actors.plumbing.backup_settings import BackupSettings, backup_target
-from mynode.actors.plumbing.disk_thread import disk_thread
-from mynode.actors.plumbing.open_session import Timeouts
-from mynode.actors.plumbing.ports import NodeIdentity, PeerTransport
+from mynode.actors.log_store.disk_thread import disk_thread
+from mynode.actors.ports import NodeIdentity, PeerTransport
+from mynode.actors.sql_session.open_session import Timeouts
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, RemovedError, WrongIncarnationError
 from mynode.base.ids import LogIndex, NodeId, Term
@@ -31,6 +30,7 @@ from mynode.base.security.roster import FOUNDER
 from mynode.config import NodeConfig
 from mynode.loop.poller import current_poller
 from mynode.server.backup.continuous.sealing import read_key
+from mynode.server.backup.settings import BackupSettings, backup_target
 from mynode.server.listener.port import serve
 from mynode.server.node.caches import adapt_caches, keep_account
 from mynode.server.node.faults import BreakableTransport, Breaker

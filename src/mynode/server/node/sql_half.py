@@ -6,24 +6,9 @@ from collections.abc import Callable
 from dataclasses import dataclass
 from functools import partial
 
-from mynode.actors.auxiliary.notifier import NotifierActor
-from mynode.actors.plumbing.cleaner import Cleaner
-from mynode.actors.plumbing.cluster_client import ClusterClient
-from mynode.actors.plumbing.cluster_services import ClusterServices
-from mynode.actors.plumbing.connection import Connection
-from mynode.actors.plumbing.host import NodeHost
-from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.long_waits import LongWaits
-from mynode.actors.plumbing.mailbox import Inbox
-from mynode.actors.plumbing.newest_view import NewestView
-from mynode.actors.plumbing.open_session import OpenSession, Timeouts
-from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.actors.plumbing.published import Published, PublishedNotifications, PublishedRaft
-from mynode.actors.plumbing.short_waits import ShortWaits
-from mynode.actors.plumbing.slot_client import SlotClient
-from mynode.actors.plumbing.space import Reserve
-from mynode.actors.plumbing.state_access import ProposalIds, StateAccess
-from mynode.actors.plumbing.workers import Workers
+from mynode.actors.health import Health
+from mynode.actors.inbox import Inbox
+from mynode.actors.ports import NodeIdentity
 from mynode.actors.protocol import (
     FRONT_REQUESTS,
     SESSIONS_RESERVE,
@@ -35,25 +20,40 @@ from mynode.actors.protocol import (
     StateMessage,
     WakeUp,
 )
-from mynode.actors.rpc_front import MakeSession, RpcFrontActor
-from mynode.actors.shared.alarms import Alarms
-from mynode.actors.shared.entrance import Entrance
-from mynode.actors.shared.health import Health
-from mynode.actors.shared.pace import Pacer
-from mynode.actors.shared.releases import PeerReleases
-from mynode.actors.shared.scheduler import Scheduler
-from mynode.actors.shared.term_checks import TermChecks
-from mynode.actors.shared.tracer import Post, Traces
-from mynode.actors.sql_session import StatementRunner
+from mynode.actors.published import Published, PublishedNotifications, PublishedRaft
+from mynode.actors.raft.term_checks import TermChecks
+from mynode.actors.rpc_front.actor import MakeSession, RpcFrontActor
+from mynode.actors.rpc_front.connection import Connection
+from mynode.actors.rpc_front.lock_service import FrontLocks
+from mynode.actors.sql_session.actor import StatementRunner
+from mynode.actors.sql_session.long_waits import LongWaits
+from mynode.actors.sql_session.open_session import OpenSession, Timeouts
+from mynode.actors.sql_session.scheduler import Scheduler
+from mynode.actors.sql_session.short_waits import ShortWaits
+from mynode.actors.state_machine.newest_view import NewestView
+from mynode.actors.state_machine.space import Reserve
+from mynode.actors.state_machine.state_access import ProposalIds, StateAccess
+from mynode.actors.tracer import Post, Traces
+from mynode.actors.workers import Workers
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.disk.temporary import TemporaryFiles
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, SessionId
 from mynode.base.memory_shares import CachePool, MemoryShares
+from mynode.loop.alarms import Alarms
 from mynode.relation.counters import NumberSource
+from mynode.server.membership.releases import PeerReleases
 from mynode.server.node.caches import caches_of
 from mynode.server.node.surroundings import Surroundings
+from mynode.server.replication.slot_client import SlotClient
+from mynode.server.requests.cluster_client import ClusterClient
+from mynode.server.sessions.cluster_services import ClusterServices
+from mynode.server.sessions.entrance import Entrance
+from mynode.server.sessions.host import NodeHost
+from mynode.server.sessions.notifier import NotifierActor
+from mynode.server.space.cleaner import Cleaner
+from mynode.server.space.pace import Pacer
 from mynode.session.data import SessionRegistry
 from mynode.session.session import Session
 from mynode.session.tickets import Seal

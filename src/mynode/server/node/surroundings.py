@@ -13,10 +13,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.backup_settings import BackupSettings
-from mynode.actors.plumbing.disk_thread import DiskWorker
-from mynode.actors.plumbing.ports import PeerTransport
-from mynode.actors.plumbing.threads import RunBlocking, in_thread
+from mynode.actors.log_store.disk_thread import DiskWorker
+from mynode.actors.ports import PeerTransport
 from mynode.base.frozen import Frozen
 from mynode.base.limits import ELECTION_TICKS, FOLLOWER_PATIENCE_TICKS, HEARTBEAT_TICKS, TICK_MS
 from mynode.base.measures import Measures
@@ -24,6 +22,8 @@ from mynode.base.memory_accounts import MemoryAccount
 from mynode.base.process.memory import ProcessMemory
 from mynode.base.security.keyring import Keyring
 from mynode.loop.dispatcher import Dispatcher
+from mynode.loop.threads import RunBlocking, in_thread
+from mynode.server.backup.settings import BackupSettings
 
 _MONOTONIC: Final = getattr(time, "CLOCK_BOOTTIME", time.CLOCK_MONOTONIC)
 """A clock that also runs while the machine is suspended: CLOCK_BOOTTIME on Linux, CLOCK_MONOTONIC on macOS."""
@@ -88,7 +88,7 @@ class Surroundings:
     account: MemoryAccount | None = None
     """On a node with workers, lets this process use more than its equal part of the memory."""
     is_busy: Callable[[], bool] = lambda: False
-    """Whether the event loop has not served the network for too long; see `actors.shared.scheduler`."""
+    """Whether the event loop has not served the network for too long; see `actors.sql_session.scheduler`."""
     warnings: Callable[[datetime], tuple[str, ...]] = lambda _: ()
     """What needs an operator soon, as seen at this time; see `NodeStatus.warnings`."""
     run_blocking: RunBlocking = in_thread

@@ -21,8 +21,8 @@ from urllib.request import HTTPRedirectHandler, Request, build_opener
 import msgspec
 import trio
 
-from mynode.actors.plumbing.threads import only_in_thread
 from mynode.base.limits import KIB
+from mynode.loop.threads import only_in_thread
 
 TIMEOUT_S: Final = 5
 """For each step of one attempt."""

@@ -16,8 +16,8 @@ from typing import Final, TypeAlias
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.actors.shared.tracer import Tracer
+from mynode.actors.ports import NodeIdentity
+from mynode.actors.tracer import Tracer
 from mynode.base.ids import NodeId
 from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle

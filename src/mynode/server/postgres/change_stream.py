@@ -30,7 +30,6 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.slot_client import SlotClient
 from mynode.base.errors import MyNodeError, SnapshotTooOldError
 from mynode.base.limits import KIB
 from mynode.base.log import Log
@@ -45,6 +44,7 @@ from mynode.server.postgres.long_work import in_turns
 from mynode.server.postgres.replication_commands import Start
 from mynode.server.postgres.requests import CopyData, CopyDone, SynchronizationLostError, Terminate
 from mynode.server.postgres.session import PostgresSession
+from mynode.server.replication.slot_client import SlotClient
 from mynode.sql.execution.replication.decoding import Decoder
 from mynode.sql.runtime.result import Notice
 

@@ -11,7 +11,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.logins import Caller
+from mynode.actors.rpc_front.logins import Caller
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.invariant import invariant
 from mynode.base.security.certificates import ServerContext

@@ -16,7 +16,7 @@ _LENGTH: Final = Struct(">i")
 
 
 class Checker(Protocol):
-    """Checks one login: `actors.plumbing.logins.Login`, or a proxy's way to that of a node."""
+    """Checks one login: `actors.rpc_front.logins.Login`, or a proxy's way to that of a node."""
 
     async def needs_password(self) -> bool:
         """The first step. If it returns True, the others follow."""

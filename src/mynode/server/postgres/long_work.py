@@ -1,7 +1,7 @@
 """Runs the long work of connections, such as splitting a script into statements, without blocking the node.
 
-Statements run in a session, which takes turns with others (`actors.shared.scheduler`). But the text of a request is
-read before that, by its connection, and one request can have 134 MiB.
+Statements run in a session, which takes turns with others (`actors.sql_session.scheduler`). But the text of a request
+is read before that, by its connection, and one request can have 134 MiB.
 """
 
 from __future__ import annotations

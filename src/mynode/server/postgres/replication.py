@@ -12,7 +12,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.ports import SessionPort
+from mynode.actors.ports import SessionPort
 from mynode.base.sql_errors import (
     ActiveTransactionError,
     InvalidCatalogNameError,

@@ -12,8 +12,8 @@ from typing import Final, override
 
 import trio
 
-from mynode.actors.plumbing.logins import Login, Logins
-from mynode.actors.plumbing.ports import Places, SessionPort, SessionSource
+from mynode.actors.ports import Places, SessionPort, SessionSource
+from mynode.actors.rpc_front.logins import Login, Logins
 from mynode.base.errors import (
     MyNodeError,
     NodeBusyError,

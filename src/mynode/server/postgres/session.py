@@ -21,7 +21,7 @@ from functools import partial
 from random import Random
 from typing import Final, NoReturn
 
-from mynode.actors.plumbing.ports import SessionSource
+from mynode.actors.ports import SessionSource
 from mynode.base.errors import (
     MyNodeError,
     OutcomeUnknownError,

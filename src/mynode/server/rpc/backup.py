@@ -13,7 +13,7 @@ from itertools import islice
 import trio
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.ports import ClusterPort
+from mynode.actors.ports import ClusterPort
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
 from mynode.base.limits import LONG_BYTES, MAX_REQUEST_FRAME_BYTES

@@ -23,12 +23,12 @@ from typing import Any, NoReturn
 
 import trio
 
-from mynode.actors.plumbing.threads import NoThreadError
 from mynode.base.invariant import invariant, unreachable
 from mynode.base.log import Log
 from mynode.base.log_throttle import LogThrottle
 from mynode.loop.dispatcher import Dispatcher
 from mynode.loop.poller import Poller, open_poller
+from mynode.loop.threads import NoThreadError
 from mynode.server.rpc.loop import Running, TrioDrivenLoop
 
 log = Log(__name__)

@@ -15,7 +15,7 @@ from grpclib.client import Stream
 from grpclib.exceptions import GRPCError, StreamTerminatedError
 from h2.exceptions import H2Error
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ConnectionFailedError, NodeRefusedError, NotProvenError, RemovedError
 from mynode.base.ids import NodeId

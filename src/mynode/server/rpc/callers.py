@@ -10,7 +10,7 @@ from typing import Final
 
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.logins import Caller, Logins
+from mynode.actors.rpc_front.logins import Caller, Logins
 from mynode.base.errors import MyNodeError
 from mynode.base.invariant import unreachable
 from mynode.base.security.access import read_credentials

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack
 from functools import partial
 from typing import Final
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, NotProvenError
 from mynode.base.limits import KIB, MAX_APPEND_BYTES

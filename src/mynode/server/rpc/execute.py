@@ -13,7 +13,7 @@ from uuid import UUID
 
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.ports import ClientConnection
+from mynode.actors.ports import ClientConnection
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ProtocolViolationError
 from mynode.base.limits import DEFAULT_STATEMENT_TIMEOUT_S, MAX_EXECUTE_BYTES, MAX_PARAMETERS
 from mynode.base.remote_errors import RESULT_LOST

@@ -15,8 +15,8 @@ from grpclib.const import Handler
 from grpclib.exceptions import GRPCError
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.errors import (
     MyNodeError,
     NodeBusyError,

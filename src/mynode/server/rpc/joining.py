@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
-from mynode.actors.plumbing.ports import Members, NodeIdentity
+from mynode.actors.ports import Members, NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, MyNodeError, NodeRefusedError
 from mynode.base.log import Log

@@ -8,7 +8,7 @@ from typing import Final, assert_never
 
 import trio
 
-from mynode.actors.plumbing.ports import Applicant, Members, NodeIdentity, NodeStatus
+from mynode.actors.ports import Applicant, Members, NodeIdentity, NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConnectionFailedError
 from mynode.base.ids import NodeId

@@ -7,7 +7,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeIdentity, PeerMessage, PeerStream
+from mynode.actors.ports import NodeIdentity, PeerMessage, PeerStream
 from mynode.base.address import Address
 from mynode.base.errors import NodeRefusedError, RemovedError, WrongIncarnationError
 from mynode.base.ids import Incarnation, NodeId

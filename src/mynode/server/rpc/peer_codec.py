@@ -5,13 +5,13 @@ Each is an item of `PeerFrame.batch`, like those in `raft_codec`:
 | tag | message                    | fields                                                                    |
 |-----|----------------------------|---------------------------------------------------------------------------|
 | 68  | ClockReading               | time_ms                                                                   |
-| 69  | Room                       | now, soon, reserve, is_full, is_left_behind; see `actors.plumbing.room`   |
+| 69  | Room                       | now, soon, reserve, is_full, is_left_behind; see `actors.state_machine.room`   |
 | 70  | Testimony                  | stored, seen                                                              |
 | 73  | TraceRequest               | proposals: array of bin                                                   |
 | 74  | TraceResponse              | notes: array of [proposal (bin), point, time in µs]                       |
 | 79  | for locks and batches      | bin: a message of `transactions.lock_messages` or `session.batch_messages` |
 
-`actors.plumbing.cluster_messages` has the tags from 100 on.
+`actors.cluster_messages` has the tags from 100 on.
 
 Numbers and versions are 0 to 2**63 - 1, times up to the year 9999. Decoding checks everything, as in `raft_codec`.
 """
@@ -24,9 +24,9 @@ from typing import Final, TypeAlias, get_args
 import msgpack
 import msgspec
 
-from mynode.actors.plumbing import cluster_messages
-from mynode.actors.plumbing.cluster_messages import ClusterMessage
-from mynode.actors.plumbing.ports import (
+from mynode.actors import cluster_messages
+from mynode.actors.cluster_messages import ClusterMessage
+from mynode.actors.ports import (
     ClockReading,
     PeerMessage,
     Testimony,
@@ -34,7 +34,7 @@ from mynode.actors.plumbing.ports import (
     TraceRequest,
     TraceResponse,
 )
-from mynode.actors.plumbing.room import Room
+from mynode.actors.state_machine.room import Room
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.limits import MAX_TIME_MS
 from mynode.raft.messages import ForwardProposals, Message

@@ -9,7 +9,7 @@ from typing import Final
 import trio
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.relay import Relay
+from mynode.actors.rpc_front.relay import Relay
 from mynode.base.errors import ShuttingDownError
 from mynode.base.limits import LONG_BYTES, MAX_MESSAGE_BYTES, MIB
 from mynode.loop.dispatcher import Wait

@@ -9,8 +9,8 @@ from typing import Final
 import trio
 from grpclib.health.check import ServiceStatus
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
+from mynode.actors.ports import ClusterPort, NodeIdentity, PeerPort, SessionPort
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.limits import MAX_CONNECTIONS
 from mynode.base.security.certificates import Certificates
 from mynode.base.security.cluster_token import ClusterToken, UncheckedToken

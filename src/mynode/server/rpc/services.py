@@ -10,8 +10,8 @@ import trio
 from grpclib.const import Handler
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import Applicant, ClusterPort, Hello, NodeIdentity, PeerPort, Refuse, SessionPort
+from mynode.actors.ports import Applicant, ClusterPort, Hello, NodeIdentity, PeerPort, Refuse, SessionPort
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.address import Address
 from mynode.base.errors import (
     ConfigError,

@@ -8,7 +8,7 @@ from __future__ import annotations
 from dataclasses import fields
 from typing import Any, Final
 
-from mynode.actors.plumbing.ports import Members, MemberStatus, NodeStatus, PeerStatus, TrialStatus, WorkerStatus
+from mynode.actors.ports import Members, MemberStatus, NodeStatus, PeerStatus, TrialStatus, WorkerStatus
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError, ProtocolViolationError
 from mynode.raft.effects import Role

@@ -15,7 +15,7 @@ from typing import Final
 import trio
 from grpclib.server import Stream
 
-from mynode.actors.plumbing.ports import ClusterPort, NodeStatus, SentMessages
+from mynode.actors.ports import ClusterPort, NodeStatus, SentMessages
 from mynode.base.address import Address
 from mynode.base.frozen import Frozen
 from mynode.base.measures import Measures

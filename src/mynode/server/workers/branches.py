@@ -22,7 +22,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.relay import Lobby, Relay
+from mynode.actors.rpc_front.relay import Lobby, Relay
 from mynode.base.errors import ProtocolViolationError
 from mynode.base.ids import SessionId
 from mynode.base.limits import MIB

@@ -8,11 +8,9 @@ from typing import Any
 
 import trio
 
-from mynode.actors.plumbing.cluster_messages import NotHere
-from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.mailbox import Reply
-from mynode.actors.plumbing.state_access import OUTCOME_PATIENCE_S, busy_error
-from mynode.actors.plumbing.workers import AskCore
+from mynode.actors.cluster_messages import NotHere
+from mynode.actors.health import Trouble
+from mynode.actors.inbox import Reply
 from mynode.actors.protocol import (
     AbandonProposal,
     AskNode,
@@ -23,7 +21,9 @@ from mynode.actors.protocol import (
     Unlock,
     WakeUp,
 )
-from mynode.actors.shared.health import Trouble
+from mynode.actors.rpc_front.lock_service import FrontLocks
+from mynode.actors.state_machine.state_access import OUTCOME_PATIENCE_S, busy_error
+from mynode.actors.workers import AskCore
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import ProposalId
 from mynode.base.invariant import unreachable

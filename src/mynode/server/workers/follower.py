@@ -12,9 +12,9 @@ from weakref import ReferenceType, ref
 import trio
 from trio_util import AsyncValue
 
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.newest_view import NewestView
+from mynode.actors.inbox import Inbox, Reply
 from mynode.actors.protocol import ApplyEntries, OpenViews, Rebase, ReplaceMachine, StateMessage
+from mynode.actors.state_machine.newest_view import NewestView
 from mynode.base.disk import Disk, File
 from mynode.base.errors import DiskError, ShuttingDownError
 from mynode.base.ids import Version

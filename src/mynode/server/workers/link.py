@@ -14,7 +14,7 @@ from typing import Any, Final, Protocol
 
 import trio
 
-from mynode.actors.plumbing.mailbox import Inbox, Reply
+from mynode.actors.inbox import Inbox, Reply
 from mynode.base.errors import MyNodeError, OutcomeUnknownError, ShuttingDownError
 from mynode.base.frozen import Frozen
 from mynode.base.limits import KIB

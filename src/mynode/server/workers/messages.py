@@ -2,7 +2,7 @@
 
 | from   | also sends                                                                                           |
 |--------|------------------------------------------------------------------------------------------------------|
-| core   | each `SessionQuestion`, and the messages of `actors.plumbing.workers`                                |
+| core   | each `SessionQuestion`, and the messages of `actors.workers`                                |
 | worker | `Lock`, `Unlock`, `Orphaned`, `AbandonProposal`, `AskNode`, `FoundSilent`, and a `Job` for the batcher |
 """
 
@@ -12,8 +12,7 @@ from collections.abc import Sequence
 from datetime import datetime
 from typing import Final
 
-from mynode.actors.plumbing.logins import Caller
-from mynode.actors.shared.releases import Announced
+from mynode.actors.rpc_front.logins import Caller
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import LogIndex, NodeId, ProposalId, SessionId, Version
@@ -21,6 +20,7 @@ from mynode.base.measures import SessionMeasures
 from mynode.base.security.cluster_token import ClusterToken
 from mynode.raft.effects import LeaderChange, Standing
 from mynode.raft.membership import Membership
+from mynode.server.membership.releases import Announced
 from mynode.server.workers.feed import Base
 from mynode.session.tracing import Trace
 from mynode.sql.runtime.counts import Counts

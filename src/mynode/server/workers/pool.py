@@ -11,11 +11,10 @@ from typing import Any, Final, Protocol, override
 import trio
 from trio_util import AsyncBool, move_on_when
 
-from mynode.actors.plumbing.cluster_messages import CancelBackend, SignalBackend, Signalled
-from mynode.actors.plumbing.ports import WorkerStatus
-from mynode.actors.plumbing.relay import Relay
-from mynode.actors.plumbing.session_questions import answer_about_counts
-from mynode.actors.plumbing.workers import AskCore, Branches, Workers
+from mynode.actors.cluster_messages import CancelBackend, SignalBackend, Signalled
+from mynode.actors.ports import WorkerStatus
+from mynode.actors.rpc_front.relay import Relay
+from mynode.actors.workers import AskCore, Branches, Workers
 from mynode.base.disk import File
 from mynode.base.errors import ShuttingDownError
 from mynode.base.frozen import Frozen
@@ -27,6 +26,7 @@ from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Standing
 from mynode.raft.messages import Entry
 from mynode.relation.keys import CATALOG_END
+from mynode.server.requests.session_questions import answer_about_counts
 from mynode.server.workers.branches import Router, Trunk
 from mynode.server.workers.feed import Feed, Tables
 from mynode.server.workers.link import Link, Wire

@@ -7,8 +7,8 @@ from random import SystemRandom
 
 import trio
 
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
+from mynode.actors.rpc_front.logins import Logins
 from mynode.base.disk import File
 from mynode.base.disk.real import RealDisk
 from mynode.base.invariant import unreachable

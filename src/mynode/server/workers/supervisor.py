@@ -8,8 +8,8 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.space import DiskSpace, Measurement
+from mynode.actors.rpc_front.lock_service import FrontLocks
+from mynode.actors.state_machine.space import DiskSpace, Measurement
 from mynode.base.limits import MAX_MESSAGE_BYTES, MIB
 from mynode.base.log import Log
 from mynode.base.memory_shares import MemoryShares

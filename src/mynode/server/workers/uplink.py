@@ -6,12 +6,7 @@ from collections.abc import Callable, Sequence, Set
 from functools import partial
 from typing import Any, override
 
-from mynode.actors.plumbing.lock_service import FrontLocks
-from mynode.actors.plumbing.mailbox import Forwarded, Inbox, Reply
-from mynode.actors.plumbing.published import PublishedRaft
-from mynode.actors.plumbing.space import Reserve
-from mynode.actors.plumbing.state_access import StateAccess
-from mynode.actors.plumbing.workers import AskCore, Workers
+from mynode.actors.inbox import Forwarded, Inbox, Reply
 from mynode.actors.protocol import (
     AskNode,
     FrontMessage,
@@ -23,6 +18,11 @@ from mynode.actors.protocol import (
     RequestsMessage,
     Unlock,
 )
+from mynode.actors.published import PublishedRaft
+from mynode.actors.rpc_front.lock_service import FrontLocks
+from mynode.actors.state_machine.space import Reserve
+from mynode.actors.state_machine.state_access import StateAccess
+from mynode.actors.workers import AskCore, Workers
 from mynode.base.disk import Disk, File
 from mynode.base.errors import ReserveError
 from mynode.base.frozen import replace

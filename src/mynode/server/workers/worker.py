@@ -13,19 +13,17 @@ from typing import Any
 
 import trio
 
-from mynode.actors.plumbing.lock_service import search_load
-from mynode.actors.plumbing.logins import Logins
-from mynode.actors.plumbing.mailbox import Inbox, Reply
-from mynode.actors.plumbing.ports import NodeIdentity
-from mynode.actors.plumbing.published import Published, PublishedRaft
-from mynode.actors.plumbing.relay import PINGS_PER_REPORT, Relay
-from mynode.actors.plumbing.session_questions import SessionQuestion, answer_here
-from mynode.actors.plumbing.workers import EndListeners, FindHeld, Held, LoseAdvisoryLocks, SearchLoad
+from mynode.actors.health import Health, Trouble
+from mynode.actors.inbox import Inbox, Reply
+from mynode.actors.ports import NodeIdentity
 from mynode.actors.protocol import STATE_INBOX, NewLeader, StateMessage, WakeUp
-from mynode.actors.shared.health import Health, Trouble
-from mynode.actors.shared.releases import PeerReleases
-from mynode.actors.shared.tracer import Tracer
-from mynode.actors.state_machine import StateMachineActor
+from mynode.actors.published import Published, PublishedRaft
+from mynode.actors.rpc_front.lock_service import search_load
+from mynode.actors.rpc_front.logins import Logins
+from mynode.actors.rpc_front.relay import PINGS_PER_REPORT, Relay
+from mynode.actors.state_machine.actor import StateMachineActor
+from mynode.actors.tracer import Tracer
+from mynode.actors.workers import EndListeners, FindHeld, Held, LoseAdvisoryLocks, SearchLoad
 from mynode.base.cluster_clock import ClusterClock
 from mynode.base.disk import Disk, File
 from mynode.base.disk.temporary import TemporaryFiles
@@ -36,8 +34,10 @@ from mynode.base.invariant import unreachable
 from mynode.loop.dispatcher import Wait
 from mynode.machine.machine import Machine
 from mynode.mvcc.view import ReadView
+from mynode.server.membership.releases import PeerReleases
 from mynode.server.node.sql_half import Core, SessionLimits, SqlHalf
 from mynode.server.node.surroundings import Surroundings
+from mynode.server.requests.session_questions import SessionQuestion, answer_here
 from mynode.server.workers.branches import Branch, shed_sessions
 from mynode.server.workers.follower import Follower
 from mynode.server.workers.link import Link, Wire

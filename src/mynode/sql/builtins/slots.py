@@ -33,7 +33,7 @@ class Creator(NamedTuple):
 
 
 class Slots(Protocol):
-    """See `actors.plumbing.slot_client.SlotClient`."""
+    """See `server.replication.slot_client.SlotClient`."""
 
     def newest_view(self) -> ReadView:
         """That of this node."""

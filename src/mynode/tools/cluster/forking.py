@@ -20,8 +20,8 @@ from typing import NoReturn
 import trio
 from setproctitle import setproctitle
 
-from mynode.actors.plumbing.threads import in_thread
 from mynode.base.process.exit_codes import EXIT_FAILED
+from mynode.loop.threads import in_thread
 from mynode.tools.cluster.node_process import collect_garbage_rarely, import_everything
 
 

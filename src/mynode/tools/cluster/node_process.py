@@ -16,7 +16,6 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.threads import NoThreadError, only_in_thread
 from mynode.base.errors import ConfigError
 from mynode.base.limits import SWITCH_INTERVAL_S
 from mynode.base.log import Log
@@ -27,6 +26,7 @@ from mynode.base.process.open_files import allow_many_files
 from mynode.base.process.watchdog import BEATS_PER_LIMIT, watchdog
 from mynode.config import NodeConfig
 from mynode.loop.poller import open_poller
+from mynode.loop.threads import NoThreadError, only_in_thread
 from mynode.server.node import run_node
 from mynode.server.node.faults import Breaker, NodeFaults
 from mynode.server.observability.logging import configure_logging
@@ -37,7 +37,8 @@ log = Log(__name__)
 
 _PACKAGES: Final = (
     "base loop values mvcc relation sql transactions upgrade session actors "
-    "server.backup server.postgres server.rpc server.listener"
+    "server.backup server.jobs server.membership server.replication server.requests server.sessions server.space "
+    "server.postgres server.rpc server.listener"
 )
 _LOOK_S: Final = 1.0
 _BUSY_SHARE: Final = 0.05

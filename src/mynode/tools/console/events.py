@@ -22,7 +22,7 @@ from typing import Final, TypeAlias
 import trio
 from starlette.websockets import WebSocket
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import MyNodeError
 from mynode.base.ids import NodeId

@@ -1,1 +1,1 @@
-"""A continuous backup in an object store or a directory. `actors.jobs.archiver` writes it."""
+"""A continuous backup in an object store or a directory. `server.backup.archiver` writes it."""

@@ -1,4 +1,4 @@
-"""The built-in functions that the script `pg_cron.sql` needs. `actors.cron` runs the jobs.
+"""The built-in functions that the script `pg_cron.sql` needs. `server.jobs.cron` runs the jobs.
 
 Enabling a job *seals* it: its row in `cron.mynode_state` gets the ids of the cluster's lineage, of that table and of
 the owner. A job runs only while its seal fits, and otherwise the scheduler disables it. So a restore or a copy needs to

@@ -1,4 +1,4 @@
-"""Applies the changes that `actors.subscriber` receives for a subscription (`relation.subscriptions`).
+"""Applies the changes that `server.replication.subscriber` receives for a subscription (`relation.subscriptions`).
 
     CREATE, ALTER SUBSCRIPTION    `ddl.subscription_statements` ─► the subscription's record
     the subscriber's `steps`      progress ─► apply ─► the rows, and the record of the progress

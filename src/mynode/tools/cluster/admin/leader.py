@@ -9,7 +9,7 @@ from typing import Any, Final
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeStatus
+from mynode.actors.ports import NodeStatus
 from mynode.base.address import Address
 from mynode.base.errors import (
     ConnectionFailedError,

@@ -12,7 +12,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.ports import Members, MemberStatus, NodeIdentity
+from mynode.actors.ports import Members, MemberStatus, NodeIdentity
 from mynode.base.address import Address
 from mynode.base.errors import (
     ConfigError,

@@ -22,7 +22,7 @@ from pathlib import Path
 
 import trio
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.address import Address
 from mynode.base.disk.real import RealDisk
 from mynode.base.errors import ConfigError, MyNodeError, OperationRefusedError

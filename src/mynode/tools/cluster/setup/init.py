@@ -20,8 +20,7 @@ from typing import Final
 
 import trio
 
-from mynode.actors.plumbing.own_statements import OwnSession, alter_system
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.address import Address
 from mynode.base.backup_urls import urls_beside
 from mynode.base.disk import durable
@@ -38,6 +37,7 @@ from mynode.server.backup.continuous.archive import Archive, free_url_beside
 from mynode.server.backup.continuous.replay import existing_manifest, find_moment, shown_time
 from mynode.server.backup.continuous.sealing import checked_key, read_key
 from mynode.server.backup.continuous.stores import open_store, options_of_environment
+from mynode.server.jobs.own_statements import OwnSession, alter_system
 from mynode.server.node.files import open_files
 from mynode.server.node.node import Node
 from mynode.server.node.surroundings import Surroundings, Timing

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import trio
 
-from mynode.actors.plumbing.ports import Applicant
+from mynode.actors.ports import Applicant
 from mynode.base.address import Address
 from mynode.base.errors import ConfigError
 from mynode.base.ids import NodeId

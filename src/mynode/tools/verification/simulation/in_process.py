@@ -17,13 +17,11 @@ import trio
 from trio.testing import memory_stream_pair, memory_stream_pump
 from trio_util import move_on_when, wait_any
 
-from mynode.actors.plumbing.backup_settings import BackupSettings
-from mynode.actors.plumbing.backup_writer import BackupTarget
-from mynode.actors.plumbing.connection import FrontConnection
-from mynode.actors.plumbing.logins import Caller, Logins
-from mynode.actors.plumbing.open_session import DEFAULT_TIMEOUTS, Timeouts
-from mynode.actors.plumbing.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
-from mynode.actors.plumbing.relay import Relay
+from mynode.actors.ports import Hello, NodeIdentity, NodeStatus, PeerMessage
+from mynode.actors.rpc_front.connection import FrontConnection
+from mynode.actors.rpc_front.logins import Caller, Logins
+from mynode.actors.rpc_front.relay import Relay
+from mynode.actors.sql_session.open_session import DEFAULT_TIMEOUTS, Timeouts
 from mynode.base.address import Address
 from mynode.base.disk.memory import MemoryDisk, Operation
 from mynode.base.errors import (
@@ -47,6 +45,8 @@ from mynode.base.process.memory import ProcessMemory
 from mynode.base.security.keyring import Keyring
 from mynode.client.transport import Received, Transport
 from mynode.relation.roles import SUPERUSER
+from mynode.server.backup.settings import BackupSettings
+from mynode.server.backup.writer import BackupTarget
 from mynode.server.node import Node, NodeFiles, Surroundings, Timing
 from mynode.server.node.sql_half import SessionLimits
 from mynode.server.postgres.server import PostgresServer

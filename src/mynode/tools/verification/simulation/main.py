@@ -38,7 +38,6 @@ import trio
 import trio._core._run as trio_run
 from trio.testing import MockClock
 
-from mynode.actors.jobs import collector
 from mynode.base.errors import DiskFullError, NoQuorumError
 from mynode.base.frozen import Frozen
 from mynode.base.ids import NodeId, Term, Version
@@ -53,6 +52,7 @@ from mynode.mvcc import chunks
 from mynode.mvcc.overlay import overlays_of
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
+from mynode.server.space import collector
 from mynode.session.api import Row
 from mynode.tools.verification.simulation.callers import TABLES, Caller, Ledger
 from mynode.tools.verification.simulation.in_process import LATENCY_S, InProcessCluster, SqlClient

@@ -19,7 +19,7 @@ from __future__ import annotations
 import json
 from collections.abc import Callable, Iterable, Sequence
 
-from mynode.actors.plumbing.ports import PeerMessage
+from mynode.actors.ports import PeerMessage
 from mynode.base.ids import NodeId
 from mynode.raft.effects import Standing
 from mynode.raft.messages import (

@@ -11,7 +11,7 @@ from typing import Final
 import trio
 from trio_util import AsyncBool
 
-from mynode.actors.plumbing.ports import NodeIdentity
+from mynode.actors.ports import NodeIdentity
 from mynode.base.disk import File
 from mynode.base.disk.memory import MemoryDisk
 from mynode.base.errors import DiskError

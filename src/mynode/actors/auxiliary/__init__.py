@@ -1,1 +1,0 @@
-"""The actors that serve the four main ones: batching, locks, links to other nodes, checkpoints and housekeeping."""

@@ -1,1 +1,0 @@
-"""The parts from which actors are built, such as inboxes, deadlines and links. None of them is an actor."""

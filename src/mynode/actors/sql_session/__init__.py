@@ -1,0 +1,1 @@
+"""Runs statements, and lets them wait and take turns."""
