@@ -6,7 +6,7 @@ MYPY := $(BIN)/mypy
 # A spare worker fills their pauses.
 PARALLEL := --numprocesses $(shell expr $$(getconf _NPROCESSORS_ONLN) + 1) --maxprocesses 8 --dist worksteal
 # The quick tier. Every other test belongs to `make test-rest`, also one in a new directory.
-QUICK := tests/unit tests/scripts tests/postgresql tests/test_smoke.py tests/test_tidy.py
+QUICK := tests/unit tests/scripts tests/postgresql tests/test_lines.py tests/test_smoke.py tests/test_tidy.py
 # These run a second time, on nodes with workers.
 SESSIONS := cluster_identity loads_beside_others moved_state moving_locks notifications reserve row_versions seeing_locks sequences space tracing
 # Drawn once for each call of make. `make soak SEED=7` repeats a run.

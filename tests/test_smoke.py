@@ -1,4 +1,4 @@
-"""The one run of real processes in `make test`: `mynode cluster` keeps a transaction while it loses its leader."""
+"""Real processes in `make test`: `mynode cluster` keeps a transaction while it loses its leader."""
 
 import re
 import signal

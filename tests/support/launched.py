@@ -62,7 +62,9 @@ def free_base_port() -> int:
 
 
 @asynccontextmanager
-async def launched(directory: Path, *, forked: bool = False, options: Sequence[str] = ()) -> AsyncIterator[Launched]:
+async def launched(
+    directory: Path, *, forked: bool = False, options: Sequence[str] = (), program: Sequence[str] = ("-m", "mynode")
+) -> AsyncIterator[Launched]:
     """A `forked` launcher starts sooner, but has all modules already: it cannot show that its imports work."""
     base_port = free_base_port()
     arguments = ["cluster", "--nodes", "3", "--base-port", str(base_port), "--data-dir", str(directory), *options]
@@ -73,7 +75,7 @@ async def launched(directory: Path, *, forked: bool = False, options: Sequence[s
             process = ForkedProcess(arguments, os.environ, pipe)
         else:
             process = await trio.lowlevel.open_process(
-                [sys.executable, "-m", "mynode", *arguments], stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe
+                [sys.executable, *program, *arguments], stdin=subprocess.DEVNULL, stdout=pipe, stderr=pipe
             )
     async with trio.lowlevel.FdStream(ours) as output:
         try:
