@@ -21,8 +21,9 @@ STATEMENTS = {
     "a write outside a transaction": ((), INSERT, ()),
     "the first query of a transaction": (("BEGIN",), SELECT, ("COMMIT",)),
     "a later query": (("BEGIN", "SELECT 1"), SELECT, ("COMMIT",)),
-    "a later write": (("BEGIN", "SELECT 1"), UPDATE, ("COMMIT",)),
-    "a later write that takes numbers from a sequence": (("BEGIN", "SELECT 1"), INSERT, ("COMMIT",)),
+    "a later write": (("BEGIN", "SELECT 1"), f"{UPDATE} RETURNING n", ("COMMIT",)),
+    "a later write [by key](transactions.md#when-a-node-fails)": (("BEGIN", "SELECT 1"), UPDATE, ("COMMIT",)),
+    "a later write that takes numbers from a sequence": (("BEGIN", "SELECT 1"), f"{INSERT} RETURNING id", ("COMMIT",)),
     "`COMMIT` after a write": (("BEGIN", UPDATE), "COMMIT", ()),
 }
 

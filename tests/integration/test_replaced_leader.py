@@ -182,6 +182,17 @@ async def test_an_election_fails_no_transaction_whose_rows_are_unchanged(then, i
         assert await scene.new.execute("SELECT n FROM t ORDER BY id") == [(1,), (7,), (0,)]
 
 
+async def test_an_idle_transaction_is_confirmed_within_a_tick(autojump_clock):
+    async with scene_of() as scene:
+        await scene.answer(BEGIN)
+        await scene.answer(ADD, 1)
+        await trio.sleep(0.06)
+        await scene.replace("CREATE TABLE u (id integer)")
+        scene.cluster.network.heal()
+        assert await scene.answer("COMMIT") == "COMMIT"
+        assert await scene.new.execute(READ, 1) == [(1,)]
+
+
 @pytest.mark.parametrize("is_in_flight", [False, True])
 async def test_a_new_definition_fails_no_transaction_without_an_election(is_in_flight, autojump_clock):
     async with scene_of() as scene, trio.open_nursery() as nursery:
@@ -264,7 +275,7 @@ async def test_a_transaction_on_a_replaced_leader_follows_the_model(seed, autoju
 @pytest.mark.parametrize(
     "bug",
     [
-        (Unconfirmed, "is_confirmed_by", "fresh.term == self.term", "True"),
+        (Unconfirmed, "is_confirmed_by", "fresh.term == self.proofs[0].term", "True"),
         (Coordinator, "_run_until_valid", "run.has_failed or not run.written or", ""),
         (
             ExplicitTransactions,
@@ -272,6 +283,7 @@ async def test_a_transaction_on_a_replaced_leader_follows_the_model(seed, autoju
             "yield from block.coordinator.wait_until_confirmed()",
             "block.coordinator.unconfirmed = None",
         ),
+        (TermChecks, "leaders_view", "Proof(view.term)", "Proof(view.term, is_given=True)"),
         (TermChecks, "ask", "self._next.append(reply)", "reply.answer(self._newest.value)"),
     ],
     ids=lambda bug: bug[1],

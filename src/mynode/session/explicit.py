@@ -78,9 +78,9 @@ class ExplicitTransactions:
             block.check_may_run(parsed)
         if kind is ast.Query:
             refuse_as_of(parsed)
-        leaders_term = 0
+        proof = None
         if isinstance(view, LeadersView):
-            coordinator, leaders_term = runner.opened_on(block, view.view), view.view.term
+            coordinator, proof = runner.opened_on(block, view.view), view.proof
         elif view is None or self._data.advisory.is_granted:
             coordinator = yield from runner.opened(block, view, takes_snapshot=kind is not ast.LockTable)
         else:
@@ -97,7 +97,7 @@ class ExplicitTransactions:
                 return (yield from runner.send_rows(request, runner.first_rows(request, bound, transaction, block.now)))
         try:
             work = partial(runner.collect, request, parsed, block.now)
-            result = yield from runner.locked(coordinator, work, leaders_term)
+            result = yield from runner.locked(coordinator, work, proof)
         except DeadlockError as error:
             raise _of_statement(error, parsed, coordinator) from None
         yield from runner.send_collected(request, coordinator.transaction.version, result)

@@ -22,7 +22,7 @@ from msgspec.structs import replace as changed
 
 from mynode.base.errors import MyNodeError
 from mynode.base.frozen import Frozen
-from mynode.base.ids import SessionId, Term, Version
+from mynode.base.ids import SessionId, Version
 from mynode.base.invariant import unreachable
 from mynode.base.limits import MAX_STORED_RESULT_BYTES, ROWS_PER_BATCH, SHORT_ROWS_BYTES
 from mynode.base.pausing import TooLongError, in_place, without_waits
@@ -91,6 +91,7 @@ from mynode.sql.runtime.context import Execution, ExecutionContext, Export, in_b
 from mynode.sql.syntax import ast
 from mynode.transactions.advisory import locks_lost
 from mynode.transactions.coordinator import Coordinator, Level, Submission, serialization_failure
+from mynode.transactions.effects import Proof
 from mynode.transactions.lock_messages import TurnedAway
 from mynode.values.sizes import estimated_bytes, has_long_value
 from mynode.values.text import shortened
@@ -417,7 +418,9 @@ class Runner:
         if stopped := (yield from self.locked(coordinator, stop)):
             restarts.rely_on(stopped, coordinator, (yield from open_view(OpenFreshView())))
 
-    def locked[T](self, coordinator: Coordinator, work: Callable[[Transaction], T], leaders_term: Term = 0) -> Steps[T]:
+    def locked[T](
+        self, coordinator: Coordinator, work: Callable[[Transaction], T], proof: Proof | None = None
+    ) -> Steps[T]:
         """`Coordinator.run`, for work that also changes the session: each run finds the session as the first did."""
         data = self.data
         numbers, mark = data.last_numbers, data.mark()
@@ -436,7 +439,7 @@ class Runner:
                 data.set_variables()
             return work(transaction) if roaming is None else roaming.watched(work, transaction, data.block)
 
-        steps = coordinator.run(run, leaders_term)
+        steps = coordinator.run(run, proof)
         return steps if roaming is None else roaming.checked(steps)
 
     def for_past(self, past: ReadView, newest: ReadView) -> Runner:

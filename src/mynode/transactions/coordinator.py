@@ -78,7 +78,7 @@ from mynode.relation.databases import was_dropped
 from mynode.relation.keys import CATALOG_END
 from mynode.transactions import lock_order
 from mynode.transactions.advisory import AdvisoryLocks
-from mynode.transactions.effects import SNAPSHOT, OpenFreshView, OpenView, Steps, offer, open_view
+from mynode.transactions.effects import SNAPSHOT, OpenFreshView, OpenView, Proof, Steps, offer, open_view
 from mynode.transactions.gate import FENCE, fences, implied_locks, locks_are_implied
 from mynode.transactions.guards import Guard, all_hold, fit, merged
 from mynode.transactions.held_locks import HeldLocks
@@ -134,7 +134,7 @@ class _Runs(Struct):
         savepoint, mark: where the statement began, in the write set and in `HeldLocks`.
         is_first_write: whether its transaction had written nothing before.
         side_effects: those of its runs, and what sequences have told them.
-        leaders_term: the term of its first view, as long as nothing has shown that this view was fresh; otherwise 0.
+        proof: given if it has begun on a `LeadersView`, until a fresh view confirms or replaces that.
         busy: the rows that others were found to hold, for NOWAIT and SKIP LOCKED, as of the version `busy_since`.
         count, restarts: how many runs there were, and how many of them found their rows changed.
         recheck: what the next run keeps of the first snapshot.
@@ -146,7 +146,7 @@ class _Runs(Struct):
     mark: int
     is_first_write: bool
     side_effects: SideEffects
-    leaders_term: Term
+    proof: Proof | None
     busy: set[bytes] = set()
     busy_since: Version = 0
     count: int = 0
@@ -306,8 +306,9 @@ class Coordinator:
 
     def wait_until_confirmed(self) -> Steps[None]:
         """`confirm`, with a fresh view if that is needed."""
-        if self.unconfirmed is not None:
+        if self.unconfirmed is not None and not self.unconfirmed.is_proven:
             self.confirm((yield from open_view(SNAPSHOT)))
+        self.unconfirmed = None
 
     def let_go_of_view(self) -> None:
         """See `Transaction.let_go_of_view`."""
@@ -333,10 +334,10 @@ class Coordinator:
 
     # --- statements ---------------------------------------------------------------------------------------------------
 
-    def run[T](self, work: Callable[[Transaction], T], leaders_term: Term = 0) -> Steps[T]:
+    def run[T](self, work: Callable[[Transaction], T], proof: Proof | None = None) -> Steps[T]:
         """Run a statement until it has its locks and its result is valid. `work` can be called several times.
 
-        `leaders_term` is given if the view is not known to be fresh; see `unconfirmed`.
+        `proof` is that of a `LeadersView`; see `unconfirmed`.
 
         Raises the errors of `work` and of `Lock`, or `SerializationFailureError`.
         """
@@ -345,7 +346,7 @@ class Coordinator:
             self._schema = self._schema_at(self._schema, self.transaction.view)
         savepoint = writes.savepoint()
         try:
-            runs = _Runs(savepoint, mark, not writes, self.side_effects or SideEffects(), leaders_term)
+            runs = _Runs(savepoint, mark, not writes, self.side_effects or SideEffects(), proof)
             result = yield from self._run_until_valid(work, runs)
             if self._advisory is not None and self._advisory.is_used:
                 self._advisory.check_runs()
@@ -371,9 +372,10 @@ class Coordinator:
                 self._undo(runs)
                 yield from self._after_stop(work, stopped, runs)
                 continue
-            must_confirm = runs.leaders_term and (run.has_failed or not run.written or not self.is_by_key)
-            if must_confirm and not (yield from self._has_had_fresh_view(runs)):
-                continue
+            if runs.proof is not None and (run.has_failed or not run.written or not self.is_by_key):
+                term, runs.proof = runs.proof.term, None
+                if not (yield from self._has_had_fresh_view(runs, term)):
+                    continue
             if run.is_plain and not self._gains_from_locks(run):
                 return self._without_locks(run, runs, run.written)
 
@@ -406,9 +408,8 @@ class Coordinator:
             else:
                 return self._without_locks(run, runs, {} if needs.large else run.written)
 
-    def _has_had_fresh_view(self, runs: _Runs) -> Steps[bool]:
+    def _has_had_fresh_view(self, runs: _Runs, term: Term) -> Steps[bool]:
         """Wait for a fresh view. After an election, undo the run and move to that view."""
-        term, runs.leaders_term = runs.leaders_term, 0
         self.confirm(fresh := (yield from open_view(SNAPSHOT)))
         if fresh.term != term:
             self._undo(runs)
@@ -524,9 +525,10 @@ class Coordinator:
         was_reader = runs.is_first_write and run.written  # Until now it could commit whatever had changed.
         if self.keeps_view and was_reader and granted is not None and not self._reads_hold(granted):
             raise self.explained(serialization_failure(self.level, _DEPENDENCIES), granted)
-        if runs.leaders_term:
-            self.unconfirmed = self.unconfirmed or Unconfirmed.since(run.statement, runs.leaders_term)
-            self.unconfirmed.guards.append(kept.guard)
+        if runs.proof is not None:
+            self.unconfirmed = unconfirmed = self.unconfirmed or Unconfirmed.since(run.statement)
+            unconfirmed.guards.append(kept.guard)
+            unconfirmed.proofs.append(runs.proof)
         if runs.count > 1 or routines.has_undone:  # Otherwise the work may have announced the tables of queries.
             needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
             locks.release_surplus(runs.mark, needed, in_modes=routines.is_scoped)

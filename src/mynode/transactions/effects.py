@@ -5,8 +5,10 @@ from __future__ import annotations
 from collections.abc import Generator
 from typing import Final, TypeAlias
 
+from msgspec import Struct
+
 from mynode.base.frozen import Frozen
-from mynode.base.ids import NodeId, ProposalId, Version
+from mynode.base.ids import NodeId, ProposalId, Term, Version
 from mynode.base.invariant import unreachable
 from mynode.machine.commands import Command
 from mynode.machine.outcomes import Outcome
@@ -36,10 +38,18 @@ SNAPSHOT: Final = OpenFreshView(since_arrival=True)
 """Asks for the view on which a statement begins."""
 
 
+class Proof(Struct, eq=False):
+    """That a node still led in this term, after it had handed out a `LeadersView`. The next round gives it."""
+
+    term: Term
+    is_given: bool = False
+
+
 class LeadersView(Frozen):
     """A view that is fresh unless this node has been replaced as the leader; see `unconfirmed`."""
 
     view: ReadView
+    proof: Proof
 
 
 class Lock(Frozen):

@@ -16,17 +16,20 @@ follow from the write until the count is confirmed:
 A fresh view confirms the counts if its last entry has the leader's term. Then no later leader has committed anything,
 so the leader's view was fresh. After an election, it confirms them if the guards still hold. Such a write has read only
 what its guard and the catalog have, so running it again would do the same. Otherwise the transaction cannot go on.
+
+The leader's next round confirms them too, and it begins one within a tick. So an election concerns only the writes of
+the last moment, even if a transaction is idle for long.
 """
 
 from __future__ import annotations
 
 from msgspec import Struct
 
-from mynode.base.ids import Term
 from mynode.mvcc.readset import ReadSet
 from mynode.mvcc.transaction import Transaction
 from mynode.mvcc.view import ReadView
 from mynode.relation.keys import ACCESS_CHANGED, changed_key
+from mynode.transactions.effects import Proof
 from mynode.transactions.guards import Guard, all_hold
 
 
@@ -34,22 +37,24 @@ class Unconfirmed(Struct):
     """The unconfirmed writes of a transaction.
 
     Attributes:
-        term: that of the leader's view for the first one.
-        catalog: a guard of the definitions and the rights in that view.
-        guards: those of the writes.
+        catalog: a guard of the definitions and the rights in the view of the first one.
+        guards, proofs: one for each write.
     """
 
-    term: Term
     catalog: Guard
     guards: list[Guard] = []
+    proofs: list[Proof] = []
 
     @classmethod
-    def since(cls, statement: Transaction, term: Term) -> Unconfirmed:
+    def since(cls, first: Transaction) -> Unconfirmed:
         """For the first write."""
-        return cls(
-            term, Guard(statement.version, ReadSet({changed_key(statement.database): None, ACCESS_CHANGED: None}))
-        )
+        return cls(Guard(first.version, ReadSet({changed_key(first.database): None, ACCESS_CHANGED: None})))
+
+    @property
+    def is_proven(self) -> bool:
+        """Whether rounds have confirmed all counts meanwhile."""
+        return all(each.is_given for each in self.proofs)
 
     def is_confirmed_by(self, fresh: ReadView) -> bool:
         """The view must be fresh for a statement that has followed these writes."""
-        return fresh.term == self.term or all_hold([self.catalog, *self.guards], fresh)
+        return fresh.term == self.proofs[0].term or self.is_proven or all_hold([self.catalog, *self.guards], fresh)

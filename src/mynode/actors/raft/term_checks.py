@@ -26,6 +26,7 @@ from mynode.base.ids import LogIndex, NodeId, Term
 from mynode.mvcc.view import ReadView
 from mynode.raft.effects import Role
 from mynode.raft.messages import ReadIndexRequest, ReadIndexResponse
+from mynode.transactions.effects import LeadersView, Proof
 
 
 class TermChecks:
@@ -51,6 +52,10 @@ class TermChecks:
         self._witnesses: Sequence[NodeId] = ()
         self._asked: list[Reply[ReadView]] = []
         self._next: list[Reply[ReadView]] = []
+        self._proof: Proof | None = None
+        self._next_proof: Proof | None = None
+        """These are for the running round and the next one, like the two lists."""
+        self._is_running = False
         self._heard: set[NodeId] = set()
         self._token = 1 << 61 | random.getrandbits(40) << 20
         """Above the core's tokens. An answer that was meant for an earlier process of this node matches nothing."""
@@ -65,18 +70,22 @@ class TermChecks:
         if not self._witnesses:
             return False
         self._next.append(reply)
-        if not self._asked:
+        if not self._is_running:
             self._begin()
         return True
 
-    def leaders_view(self) -> ReadView | None:
+    def leaders_view(self) -> LeadersView | None:
         """The view with which a round would be answered; None if `ask` would fail, or the node must apply first."""
         view, standing = self._newest.value, self._published.standing
-        return view if self._witnesses and view.version >= standing.commit and view.term == standing.term else None
+        if not (self._witnesses and view.version >= standing.commit and view.term == standing.term):
+            return None
+        self._next_proof = proof = self._next_proof or Proof(view.term)
+        return LeadersView(view, proof)
 
     def _begin(self) -> None:
         standing = self._published.standing
         self._asked, self._next, self._heard, self.was_used = self._next, [], set(), True
+        self._proof, self._next_proof, self._is_running = self._next_proof, None, True
         self._token, self._term, self._index = self._token + 1, standing.term, standing.commit
         for peer in self._witnesses:
             self._links.post(peer, (ReadIndexRequest(self._term, self._token),))
@@ -95,15 +104,17 @@ class TermChecks:
         """Returns False if the response is for raft."""
         if response.token != self._token or response.term != self._term:
             return False
-        if self._asked and sender in self._published.membership.voters:
+        if self._is_running and sender in self._published.membership.voters:
             self._heard.add(sender)
             if len(self._heard) >= len(self._witnesses):
                 self._end()
         return True
 
     def _end(self) -> None:
-        asked, self._asked = self._asked, []
-        if (view := self._newest.value).version >= self._index:
+        asked, self._asked, self._is_running = self._asked, [], False
+        if self._proof is not None:
+            self._proof.is_given = True
+        if (view := self._newest.value).version >= self._index or not asked:
             for reply in asked:
                 reply.answer(view)
         elif not self._state_machine.offer(OpenViews(self._index, tuple(asked))):
@@ -117,11 +128,15 @@ class TermChecks:
     def tick(self, witnesses: Sequence[NodeId]) -> None:
         """Ask these followers from now on. A round that has no quorum yet asks all voters."""
         self._witnesses = witnesses
-        for peer in self._published.membership.voters.keys() - self._heard if self._asked else ():
-            self._links.post(peer, (ReadIndexRequest(self._term, self._token),))
+        if self._is_running:
+            for peer in self._published.membership.voters.keys() - self._heard:
+                self._links.post(peer, (ReadIndexRequest(self._term, self._token),))
+        elif self._next_proof is not None:
+            self._begin()
 
     def stop(self) -> list[Reply[ReadView]]:
         """Take no more reads until the next `tick`. Returns those that are not answered."""
         waiting = self._asked + self._next
         self._witnesses, self._asked, self._next = (), [], []
+        self._proof, self._next_proof, self._is_running = None, None, False
         return waiting

@@ -41,7 +41,6 @@ from mynode.session.effects import (
     Answer,
     CopyLimit,
     Emit,
-    LeadersView,
     Limit,
     Lock,
     OpenFreshView,
@@ -208,7 +207,7 @@ class StatementRunner:
         if effect.since_arrival and session.round <= self.waits.confirmed:
             return self._newest.value
         if effect.takes_leaders_view and (view := self._access.leaders_view()) is not None:
-            return LeadersView(view)
+            return view
         self.waits.readers.append(session)
         return self._wait(session) if session.has_deadline else _WAITS
 

@@ -44,7 +44,7 @@ from mynode.mvcc.keyspace import TABLE_BYTES
 from mynode.mvcc.locks import BY_NAME, NOWAIT
 from mynode.mvcc.overlay import OverlaidTree
 from mynode.mvcc.view import ReadView
-from mynode.transactions.effects import Lock
+from mynode.transactions.effects import LeadersView, Lock
 from mynode.transactions.lock_messages import Announce, Busy, Release, TurnedAway
 
 OUTCOME_PATIENCE_S: Final = DEFAULT_STATEMENT_TIMEOUT_S
@@ -127,7 +127,7 @@ class StateAccess:
             return False
         return 1_000 * self._clock() < until_ms
 
-    def leaders_view(self) -> ReadView | None:
+    def leaders_view(self) -> LeadersView | None:
         """See `TermChecks.leaders_view`."""
         return None if self._term_checks is None else self._term_checks.leaders_view()
 
