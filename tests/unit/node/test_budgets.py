@@ -1,4 +1,4 @@
-"""The work of three nodes, and of their proxy, for one transaction. `benches/transactions.py` measures real processes.
+"""The work of three nodes, and of their proxy, for one transaction. `tests/test_lines.py` counts in real processes.
 
 Virtual time makes the counts repeatable. They may only go down: a better figure replaces its budget, plus a tenth.
 """
@@ -22,7 +22,8 @@ from tests.integration.test_postgres_pipelines import SYNC, execute, message, pa
 
 SCHEMA = (
     "CREATE TABLE accounts (id integer PRIMARY KEY, balance integer NOT NULL)",
-    "CREATE TABLE history (account integer, delta integer, at timestamp)",
+    # Without a key, the rows of transactions that begin at the same virtual time would get the same id, and wait.
+    "CREATE TABLE history (account integer PRIMARY KEY, delta integer, at timestamp)",
     "CREATE TABLE orders (id serial PRIMARY KEY, account integer NOT NULL REFERENCES accounts)",
     "INSERT INTO accounts SELECT n, 0 FROM generate_series(1, 200) AS n",
 )
@@ -44,11 +45,11 @@ ORM = (
 )
 BUDGETS = {
     # script, clients, way, level: bytecodes, task switches, messages, messages between nodes
-    ("simple-update", 1, "direct", "read committed"): (91_000, 49, 67, 15),
-    ("simple-update", 1, "direct", "serializable"): (75_000, 37, 51, 9),
-    ("simple-update", 16, "direct", "read committed"): (72_000, 27, 36, 6.5),
-    ("simple-update", 1, "proxy", "read committed"): (106_000, 77, 78, 14.5),
-    ("orm", 1, "direct", "read committed"): (109_000, 55, 71, 14.5),
+    ("simple-update", 1, "direct", "read committed"): (71_000, 38, 42, 9),
+    ("simple-update", 1, "direct", "serializable"): (71_000, 37, 42, 9),
+    ("simple-update", 16, "direct", "read committed"): (43_000, 22, 16, 2),
+    ("simple-update", 1, "proxy", "read committed"): (87_000, 68, 45, 9.5),
+    ("orm", 1, "direct", "read committed"): (90_000, 49, 48, 11),
 }
 SOURCE = str(Path(mynode.__file__).parent)
 

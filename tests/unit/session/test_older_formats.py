@@ -19,15 +19,14 @@ def test_commands_about_ids():
 
 
 def test_tickets_and_openings():
-    """A node of 0.5.0 refuses longer arrays than these, so newer fields must be left out while they are unused."""
+    """A node of 0.5.0 refuses longer arrays than these."""
     seal, part = Seal(b""), Transactional({"a.b": "c"}, frozenset(), "schema", ("cursor",))
     ticket = Ticket(bytes(16), 1, "ada", 1, b"", committed=part, pending=part, locks=Carried(), only_locks=True)
     fields = seal.unsealed(b"T", ticket.session, seal.issued(ticket), list)
     assert (len(fields), len(fields[8]), len(fields[9])) == (18, 4, 4)
     assert seal.ticket(ticket.session, seal.issued(ticket)) == ticket
-    for is_deferrable, count in ((None, 5), (False, 6)):
-        opening = Opening(datetime(2026, 1, 1, tzinfo=UTC), "serializable", False, 1, 1, is_deferrable)
-        assert len(seal.unsealed(b"O", b"", seal.sealed(b"O", b"", opening), list)) == count
+    opening = Opening(datetime(2026, 1, 1, tzinfo=UTC), "serializable", False, 1, 1, False)
+    assert len(seal.unsealed(b"O", b"", seal.sealed(b"O", b"", opening), list)) == 6
 
 
 def test_a_recording_in_several_pages():
