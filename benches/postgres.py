@@ -1,8 +1,9 @@
 """Five MyNode nodes against PostgreSQL with four standbys, under pgbench and sysbench. Prints a table in Markdown.
 
-PostgreSQL commits when two standbys have the transaction on disk (`ANY 2 (*)`), which is MyNode's quorum. It runs at
-READ COMMITTED, MyNode at SERIALIZABLE. They take turns, and a figure is the median of the rounds. The programs come
-from Debian's packages postgresql and sysbench. Workloads whose program is missing are left out.
+PostgreSQL commits when two standbys have the transaction on disk (`ANY 2 (*)`), which is MyNode's quorum. Both run at
+READ COMMITTED, and MyNode's clients use its proxy. They take turns, and a figure is the median of the rounds. The
+programs come from Debian's packages postgresql and sysbench.
+Workloads whose program is missing are left out.
 
 The defaults take about twelve minutes.
 """
@@ -104,6 +105,12 @@ def mynode(source: Path, port: int, nodes: int = 5, **settings: str) -> Iterator
         yield Target(cluster.leader_port, "mynode", "-c default_transaction_isolation=serializable"), cluster.nodes
 
 
+def by_proxy(running: ExitStack, source: Path, port: int, **settings: str) -> Target:
+    """The proxy of a new cluster, at the level with which PostgreSQL's clients begin."""
+    running.enter_context(mynode(source, port, **settings))
+    return Target(port - 2, "mynode")
+
+
 def table(rates: Mapping[str, Mapping[str, float]]) -> str:
     """As in docs/performance.md: each system's rate, then the others' shares of PostgreSQL's."""
     names = list(next(iter(rates.values())))
@@ -143,15 +150,13 @@ def main(arguments: argparse.Namespace) -> None:
         port = arguments.port
         targets = {POSTGRESQL: running.enter_context(postgresql(port))[0]}
         if arguments.before is not None:
-            targets["before"] = running.enter_context(mynode(arguments.before, port + 7))[0]
-        targets[MYNODE] = running.enter_context(mynode(arguments.source, port + 14))[0]
+            targets["before"] = by_proxy(running, arguments.before, port + 7)
+        targets[MYNODE] = by_proxy(running, arguments.source, port + 14)
         if arguments.variants:  # Each has its own cluster, because a leader learns whether delaying COMMITs pays.
-            leased = mynode(arguments.source, port + 21, lease_reads="true")
-            targets["`lease_reads`"] = running.enter_context(leased)[0]
-            weak = running.enter_context(mynode(arguments.source, port + 28))[0]
-            targets["READ COMMITTED"] = replace(weak, options=r"-c default_transaction_isolation=read\ committed")
+            targets["`lease_reads`"] = by_proxy(running, arguments.source, port + 21, lease_reads="true")
+            strict = targets["direct, SERIALIZABLE"] = running.enter_context(mynode(arguments.source, port + 28))[0]
             other = running.enter_context(mynode(arguments.source, port + 35))[0]
-            targets["at a follower"] = replace(other, port=port + 35 + (other.port == port + 35))
+            targets["the same at a follower"] = replace(strict, port=port + 35 + (other.port == port + 35))
             targets["one node"] = running.enter_context(mynode(arguments.source, port + 42, nodes=1))[0]
         for target in targets.values():
             target.load(set(map(program_of, workloads)))
@@ -174,7 +179,7 @@ if __name__ == "__main__":
     parser.add_argument("workloads", nargs="*", default=WORKLOADS, help="each as NAME:CLIENTS")
     parser.add_argument("--rounds", type=int, default=2)
     parser.add_argument("--seconds", type=int, default=20, help="the length of one run")
-    parser.add_argument("--variants", action="store_true", help="add leases, READ COMMITTED, a follower, and one node")
+    parser.add_argument("--variants", action="store_true", help="add leases, the leader, a follower, and one node")
     parser.add_argument("--long-query", action="store_true", help="run one long query at the same node meanwhile")
     parser.add_argument("--source", type=Path, default=SOURCE, help="the directory src of the MyNode to run")
     parser.add_argument("--before", type=Path, help="the directory src of another MyNode to run beside it")
