@@ -17,6 +17,7 @@ from trio.testing import memory_stream_pair, wait_all_tasks_blocked
 
 from mynode.actors.sql_session.actor import StatementRunner
 from mynode.base.limits import SHORT_STATEMENT_CHARS
+from mynode.base.pausing import counted_turns
 from mynode.base.security.certificates import Certificates
 from mynode.client.embedded import open_embedded
 from mynode.loop.driver import Driver
@@ -250,8 +251,9 @@ async def answer(client: trio.abc.Stream, data: bytes) -> bytes:
 
 
 async def answers(directory: Path, **options: bool) -> list[bytes]:
-    async with connected(directory, **options) as (_, client):
-        return [await answer(client, data) for data in EXCHANGES]
+    with counted_turns(10**9):  # Otherwise the machine's load decides which writes run in a batch.
+        async with connected(directory, **options) as (_, client):
+            return [await answer(client, data) for data in EXCHANGES]
 
 
 async def test_all_lines_carry_the_same_answers(tmp_path: Path) -> None:

@@ -654,3 +654,15 @@ async def test_the_texts_of_a_batch_do_not_get_the_type_that_its_first_null_take
     await client.ask(parse(sql, "", 3802) + execute("[1,2]"))
     await client.ask(run("BEGIN") + parse(sql) + null + execute("[3,4]") * 5 + run("COMMIT"))
     assert await client.ask(run("SELECT max(s) FROM u")) == ["[3,4]", "SELECT 1", "ZI"]
+
+
+async def test_a_failing_query_after_an_unexecuted_portal_ends_once(client: Client) -> None:
+    unexecuted = parse("SELECT 1") + message(b"B", b"\0\0", pack("!hhh", 0, 0, 0))
+    await client.ask(run("BEGIN"))
+    assert (await client.ask(unexecuted + query("SELECT 1 / 0") + query("ROLLBACK"))) == [
+        "22012",
+        "ZE",
+        "ROLLBACK",
+        "ZI",
+        "ZI",
+    ]

@@ -11,6 +11,7 @@ from mynode.server.postgres.replies import message
 from mynode.session import notification_log
 from mynode.session.api import Move, StatementReply, StatementRequest
 from mynode.session.relay import Leave
+from tests.integration.test_postgres_pipelines import SYNC, execute, parse
 from tests.support.proxied import proxied
 
 TABLE = "CREATE TABLE t (id serial PRIMARY KEY, n integer)", "INSERT INTO t (n) VALUES (0)"
@@ -448,3 +449,11 @@ async def test_a_session_does_not_go_on_in_another_database_of_the_same_name(nur
         await it.harm("freeze", a.place)
         assert await b("ALTER DATABASE d RENAME TO old", "ALTER DATABASE e RENAME TO d") == []
         assert await a.answer() == "3D000"
+
+
+async def test_a_portal_ends_with_its_own_commit(nursery, autojump_clock):
+    async with proxied(nursery) as it:
+        client = await it.connect()
+        await client("BEGIN")
+        await client.stream.send_all(parse("COMMIT") + execute() + message(b"D", b"P\0") + SYNC)
+        assert await client.answer() == "34000"

@@ -299,6 +299,7 @@ class PostgresConnection:
             statements = statements_of(sql)
             if len(statements) == 1 and not statements[0][0] and (kind := kind_of(sql)) is not Kind.COPY:
                 self._requests.appendleft(_SYNC)
+                self._is_simple = False
                 self._runner.begin(Portal("", Statement(statements[0][1], kind), (), (), True, -1, True))
                 return None
         self._is_simple = True
@@ -361,6 +362,13 @@ class PostgresConnection:
         self._statements[name] = statement
         self._exchange.share.add(statement)
         self._exchange.replies += replies.PARSED
+
+    def _known_portal(self, name: str) -> Portal | None:
+        known = self._portals.get(name)
+        if known is not None and known.completion is not None and known.statement.kind is Kind.TRANSACTION_END:
+            del self._portals[name]  # It has ended itself, which a proxy is not told.
+            return None
+        return known
 
     def _portal(self, name: str) -> Portal:
         found = self._portals.get(name)
@@ -451,7 +459,7 @@ class PostgresConnection:
             oids, columns = await self._description(self._names.statement(name))
             self._exchange.replies += replies.parameter_types(oids)
             self._runner.tell_columns(columns, ())
-        elif (portal := self._portals.get(name)) is None:
+        elif (portal := self._known_portal(name)) is None:
             self._portal(name)
             cursor = await self._session.describe(f"FETCH FROM {always_quoted(name)}")  # SQL cursors are portals, too.
             self._runner.tell_columns(cursor.columns or (), ())
@@ -478,10 +486,7 @@ class PostgresConnection:
         """The portal may not be the one that was bound last, and may have run already."""
         if self._exchange.share.is_too_large:  # The connection must end before the outcome can become unknown.
             await in_task(trio.lowlevel.checkpoint)
-        known = self._portals.get(request.portal)
-        if known is not None and known.completion is not None and known.statement.kind is Kind.TRANSACTION_END:
-            del self._portals[known.name]  # It has ended itself, which a proxy is not told.
-            known = None
+        known = self._known_portal(request.portal)
         if request.describes and (known is None or known.completion is not None):
             await self._describe(Describe(True, request.portal))
         elif request.describes and known is not None:
