@@ -182,15 +182,40 @@ async def test_an_election_fails_no_transaction_whose_rows_are_unchanged(then, i
         assert await scene.new.execute("SELECT n FROM t ORDER BY id") == [(1,), (7,), (0,)]
 
 
-async def test_an_idle_transaction_is_confirmed_within_a_tick(autojump_clock):
+@pytest.mark.parametrize("calm_s", [0, *(0.78 + 0.02 * step for step in range(8))])
+async def test_an_idle_transaction_is_confirmed_within_a_tick(calm_s, autojump_clock):
+    """Also if the write comes just before the node stops waking up for each tick."""
     async with scene_of() as scene:
         await scene.answer(BEGIN)
+        await trio.sleep(calm_s)
         await scene.answer(ADD, 1)
         await trio.sleep(0.06)
         await scene.replace("CREATE TABLE u (id integer)")
         scene.cluster.network.heal()
         assert await scene.answer("COMMIT") == "COMMIT"
         assert await scene.new.execute(READ, 1) == [(1,)]
+
+
+async def test_a_confirmed_write_no_longer_depends_on_the_schema(autojump_clock):
+    async with scene_of() as scene:
+        await scene.answer(BEGIN)
+        await scene.answer(ADD, 1)
+        await SqlClient(scene.cluster.nodes[scene.leader]).execute("CREATE TABLE u (id integer)")
+        await trio.sleep(0.2)
+        await scene.answer(ADD, 2)
+        await scene.replace()
+        scene.cluster.network.heal()
+        assert await scene.answer("COMMIT") == "COMMIT"
+
+
+async def test_a_limit_is_checked_on_a_fresh_view(autojump_clock):
+    async with scene_of() as scene:
+        await scene.old.execute("ALTER TABLE t ADD s text UNIQUE")
+        await scene.prepare((sql := "UPDATE t SET s = repeat('x', n) WHERE id = 1",))
+        await scene.old.execute("UPDATE t SET n = 100000 WHERE id = 1")
+        await scene.replace("UPDATE t SET n = 2 WHERE id = 1")
+        await scene.answer(BEGIN)
+        assert await scene.waits_until_healed(sql) == "UPDATE 1"
 
 
 @pytest.mark.parametrize("is_in_flight", [False, True])
@@ -275,13 +300,13 @@ async def test_a_transaction_on_a_replaced_leader_follows_the_model(seed, autoju
 @pytest.mark.parametrize(
     "bug",
     [
-        (Unconfirmed, "is_confirmed_by", "fresh.term == self.proofs[0].term", "True"),
+        (Unconfirmed, "is_confirmed_by", "fresh.term == self.proof.term", "True"),
         (Coordinator, "_run_until_valid", "run.has_failed or not run.written or", ""),
         (
             ExplicitTransactions,
             "control",
             "yield from block.coordinator.wait_until_confirmed()",
-            "block.coordinator.unconfirmed = None",
+            "block.coordinator.unconfirmed = ()",
         ),
         (TermChecks, "leaders_view", "Proof(view.term)", "Proof(view.term, is_given=True)"),
         (TermChecks, "ask", "self._next.append(reply)", "reply.answer(self._newest.value)"),

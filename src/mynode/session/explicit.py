@@ -84,7 +84,7 @@ class ExplicitTransactions:
         elif view is None or self._data.advisory.is_granted:
             coordinator = yield from runner.opened(block, view, takes_snapshot=kind is not ast.LockTable)
         else:
-            if block.coordinator is not None and block.coordinator.unconfirmed is not None:
+            if block.coordinator is not None and block.coordinator.unconfirmed:
                 block.coordinator.confirm(view)
             coordinator = runner.opened_on(block, view if request.draws is None else runner.snapshot(view))
         if block.deferral.is_copying and (done := (yield from self._copy(request, parsed, block, coordinator))):
@@ -310,7 +310,7 @@ class ExplicitTransactions:
             batched = None
             if stored is ENCODED_COMMIT:  # A batch stores nothing else.
                 batched = yield from group_commit.commit(self._runner, request, block, coordinator, submission)
-            if type(batched) is Lost and coordinator.unconfirmed is not None:  # Only the catalog may have changed.
+            if type(batched) is Lost and coordinator.unconfirmed:  # Only the catalog may have changed.
                 batched = None
             outcome = batched or (yield from self._runner.commit(coordinator, submission, stored))
         except DeadlockError as error:

@@ -32,7 +32,7 @@ result, because the statement keeps its snapshot for everything but those rows (
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, KeysView, Mapping, Set
+from collections.abc import Callable, Iterable, KeysView, Mapping, Sequence, Set
 from dataclasses import replace
 from enum import Enum
 from functools import partial
@@ -43,8 +43,8 @@ from typing import Any, Final
 
 from msgspec import Struct
 
-from mynode.base.errors import ScatteredWritesError
-from mynode.base.ids import LogIndex, SessionId, Term, Version
+from mynode.base.errors import QueryMemoryError, ScatteredWritesError
+from mynode.base.ids import LogIndex, SessionId, Version
 from mynode.base.limits import (
     MAX_READ_SET_BYTES,
     MAX_READ_SET_ITEMS,
@@ -85,7 +85,7 @@ from mynode.transactions.held_locks import HeldLocks
 from mynode.transactions.large_commits import fold, needs_staging, send_ahead, stage
 from mynode.transactions.lock_messages import Busy, TurnedAway
 from mynode.transactions.schema_locks import SchemaGuard
-from mynode.transactions.unconfirmed import Unconfirmed
+from mynode.transactions.unconfirmed import Unconfirmed, unproven, with_write
 lazy from mynode.transactions import loads
 lazy from mynode.transactions.needed_locks import Needs, keys_of_rows, needs_of, rows_of_locked_tables, shared_tables
 lazy from mynode.transactions.routine_locks import LocksFirst, RoutineLocks
@@ -255,7 +255,7 @@ class Coordinator:
         self._advisory = advisory
         self.keeps_view, self.may_move, self.skips_locks = level is Level.REPEATABLE_READ, True, False
         self.is_explicit = self.is_by_key = False
-        self.unconfirmed: Unconfirmed | None = None
+        self.unconfirmed: Sequence[Unconfirmed] = ()
         self.side_effects: SideEffects | None = None
         self._committed_catalog = committed_catalog
         self._guards: list[Guard] = []
@@ -300,15 +300,16 @@ class Coordinator:
 
     def confirm(self, fresh: ReadView) -> None:
         """Confirm the counts so far. If that is impossible, this and all later calls raise an error 40001."""
-        if self.unconfirmed is not None and not self.unconfirmed.is_confirmed_by(fresh):
-            raise serialization_failure(self.level, "a concurrent update under another leader")
-        self.unconfirmed = None
+        for each in self.unconfirmed:
+            if not each.is_confirmed_by(fresh):
+                raise serialization_failure(self.level, "a concurrent update under another leader")
+        self.unconfirmed = ()
 
     def wait_until_confirmed(self) -> Steps[None]:
         """`confirm`, with a fresh view if that is needed."""
-        if self.unconfirmed is not None and not self.unconfirmed.is_proven:
+        if unproven(self.unconfirmed):
             self.confirm((yield from open_view(SNAPSHOT)))
-        self.unconfirmed = None
+        self.unconfirmed = ()
 
     def let_go_of_view(self) -> None:
         """See `Transaction.let_go_of_view`."""
@@ -372,10 +373,13 @@ class Coordinator:
                 self._undo(runs)
                 yield from self._after_stop(work, stopped, runs)
                 continue
-            if runs.proof is not None and (run.has_failed or not run.written or not self.is_by_key):
-                term, runs.proof = runs.proof.term, None
-                if not (yield from self._has_had_fresh_view(runs, term)):
-                    continue
+            except ProgramLimitExceededError, QueryMemoryError:
+                if (yield from self._has_had_fresh_view(runs)):
+                    raise
+                continue
+            is_more_than_count = runs.proof is not None and (run.has_failed or not run.written or not self.is_by_key)
+            if is_more_than_count and not (yield from self._has_had_fresh_view(runs)):
+                continue
             if run.is_plain and not self._gains_from_locks(run):
                 return self._without_locks(run, runs, run.written)
 
@@ -408,8 +412,11 @@ class Coordinator:
             else:
                 return self._without_locks(run, runs, {} if needs.large else run.written)
 
-    def _has_had_fresh_view(self, runs: _Runs, term: Term) -> Steps[bool]:
-        """Wait for a fresh view. After an election, undo the run and move to that view."""
+    def _has_had_fresh_view(self, runs: _Runs) -> Steps[bool]:
+        """If that is not known, wait for a fresh view. After an election, undo the run and move to that view."""
+        if runs.proof is None:
+            return True
+        term, runs.proof = runs.proof.term, None
         self.confirm(fresh := (yield from open_view(SNAPSHOT)))
         if fresh.term != term:
             self._undo(runs)
@@ -526,9 +533,7 @@ class Coordinator:
         if self.keeps_view and was_reader and granted is not None and not self._reads_hold(granted):
             raise self.explained(serialization_failure(self.level, _DEPENDENCIES), granted)
         if runs.proof is not None:
-            self.unconfirmed = unconfirmed = self.unconfirmed or Unconfirmed.since(run.statement)
-            unconfirmed.guards.append(kept.guard)
-            unconfirmed.proofs.append(runs.proof)
+            self.unconfirmed = with_write(self.unconfirmed, runs.proof, run.statement, kept.guard)
         if runs.count > 1 or routines.has_undone:  # Otherwise the work may have announced the tables of queries.
             needed = kept.locks if self._advisory is None else self._advisory.with_asked(kept.locks)
             locks.release_surplus(runs.mark, needed, in_modes=routines.is_scoped)
@@ -776,8 +781,8 @@ class Coordinator:
             return None
         if self.level is Level.SERIALIZABLE:
             guards = [*guards, Guard(own.version, own.reads)]
-        elif self.unconfirmed is not None:
-            guards = [*guards, self.unconfirmed.catalog]
+        elif self.unconfirmed:
+            guards = [*guards, self.unconfirmed[0].catalog]
         if len(guards) > items or not fit(guards, items, size_bytes):
             return None
         if not self._guards:

@@ -23,6 +23,8 @@ the last moment, even if a transaction is idle for long.
 
 from __future__ import annotations
 
+from collections.abc import Iterable, Sequence
+
 from msgspec import Struct
 
 from mynode.mvcc.readset import ReadSet
@@ -34,27 +36,32 @@ from mynode.transactions.guards import Guard, all_hold
 
 
 class Unconfirmed(Struct):
-    """The unconfirmed writes of a transaction.
+    """The writes of a transaction that one round would confirm.
 
     Attributes:
         catalog: a guard of the definitions and the rights in the view of the first one.
-        guards, proofs: one for each write.
+        guards: one for each write.
     """
 
+    proof: Proof
     catalog: Guard
     guards: list[Guard] = []
-    proofs: list[Proof] = []
-
-    @classmethod
-    def since(cls, first: Transaction) -> Unconfirmed:
-        """For the first write."""
-        return cls(Guard(first.version, ReadSet({changed_key(first.database): None, ACCESS_CHANGED: None})))
-
-    @property
-    def is_proven(self) -> bool:
-        """Whether rounds have confirmed all counts meanwhile."""
-        return all(each.is_given for each in self.proofs)
 
     def is_confirmed_by(self, fresh: ReadView) -> bool:
         """The view must be fresh for a statement that has followed these writes."""
-        return fresh.term == self.proofs[0].term or self.is_proven or all_hold([self.catalog, *self.guards], fresh)
+        return self.proof.is_given or fresh.term == self.proof.term or all_hold([self.catalog, *self.guards], fresh)
+
+
+def unproven(writes: Iterable[Unconfirmed]) -> list[Unconfirmed]:
+    """Those that no round has confirmed meanwhile."""
+    return [each for each in writes if not each.proof.is_given]
+
+
+def with_write(earlier: Sequence[Unconfirmed], proof: Proof, statement: Transaction, guard: Guard) -> list[Unconfirmed]:
+    """The unproven writes, after this statement."""
+    writes = unproven(earlier)
+    if not writes or writes[-1].proof is not proof:
+        keys: dict[bytes, None] = {changed_key(statement.database): None, ACCESS_CHANGED: None}
+        writes.append(Unconfirmed(proof, Guard(statement.version, ReadSet(keys))))
+    writes[-1].guards.append(guard)
+    return writes

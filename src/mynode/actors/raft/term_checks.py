@@ -33,7 +33,7 @@ class TermChecks:
     """One round runs at a time. Reads that arrive meanwhile share the next one.
 
     Attributes:
-        was_used: set by each round; raft resets it.
+        was_used: set by each round and each `leaders_view`; raft resets it.
 
     Invariant: there are `_witnesses` only while this node leads with the published members, and has committed an entry
     of its term. Raft calls `stop` in the step that ends this.
@@ -80,6 +80,7 @@ class TermChecks:
         if not (self._witnesses and view.version >= standing.commit and view.term == standing.term):
             return None
         self._next_proof = proof = self._next_proof or Proof(view.term)
+        self.was_used = True  # An idle node would not begin that round.
         return LeadersView(view, proof)
 
     def _begin(self) -> None:
