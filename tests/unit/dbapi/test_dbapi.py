@@ -65,8 +65,9 @@ def test_a_program_imports_only_what_it_uses(tmp_path: Path) -> None:
         assert not {'structlog', 'typer', 'mynode.sql.engine.engine', 'mynode.sql.syntax.parser'} & set(sys.modules)
         with mynode.connect(sys.argv[1]) as connection:
             assert connection.cursor().execute('SELECT 1').fetchall() == [(1,)]
-        assert not {'structlog', 'numpy', 'mynode.server.postgres.server', 'mynode.sql.commands.ddl.build'} &
-        set(sys.modules) assert gc.isenabled()
+        unused = {'structlog', 'numpy', 'mynode.server.postgres.server', 'mynode.sql.commands.ddl.build'}
+        assert not unused & set(sys.modules)
+        assert gc.isenabled()
     """
     subprocess.run([sys.executable, "-c", code, f"file:{tmp_path}"], check=True)
 
