@@ -7,7 +7,7 @@ The counts may only go down: a better figure replaces its budget, plus a tenth.
 import json
 import os
 import signal
-from statistics import median
+from statistics import quantiles
 
 import psycopg
 import pytest
@@ -76,6 +76,7 @@ async def test_a_transaction_stays_within_its_lines(tmp_path, monkeypatch):
                 transact(db, 50 + number)
                 proxy, *nodes = await counts_of(pids, tmp_path, number)
                 found.append([proxy, *sorted(nodes, reverse=True)[:2]])
-    usual = [tuple(map(median, zip(*process, strict=True))) for process in zip(*found, strict=True)]
+    # Periodic work, such as the proxy's probes, falls into about half of the samples. So take the lower quartile.
+    usual = [[quantiles(counts)[0] for counts in zip(*process, strict=True)] for process in zip(*found, strict=True)]
     for (name, budgets), counts in zip(BUDGETS.items(), usual, strict=True):
         assert all(0 < count <= budget for count, budget in zip(counts, budgets, strict=True)), (name, usual)
