@@ -20,7 +20,7 @@ for module, names in {
 sys.modules.update(dict.fromkeys(["fcntl", "resource", "pwd", "grp"]))
 
 import mynode
-from mynode import cli
+from mynode.tools import cli
 
 address, directory = sys.argv[1:]
 with mynode.connect(address) as connection:
