@@ -3,12 +3,13 @@
 from __future__ import annotations
 
 from collections.abc import Sequence
+from importlib import import_module
+from importlib.util import find_spec
 
 lazy import grpc
 
 from benches.everyday.data import JOURNAL_SUMMARY, journal, keys, shop
 from benches.everyday.system import System
-lazy from mynode.server.rpc.generated.mynode.v1 import ExecuteRequest, ExecuteResponse, Value
 
 
 def read_by_key(db: System) -> None:
@@ -29,9 +30,11 @@ def _execute_each(db: System, sql: str, numbers: Sequence[int]) -> None:
             for number in numbers:
                 db.ask(sql.replace("?", "%s"), number)
         return
+    package = "mynode.server" if find_spec("mynode.server") else "mynode"  # `--before` can name 0.5.0.
+    messages = import_module(f"{package}.rpc.generated.mynode.v1")
     with grpc.insecure_channel(db.address, [("grpc.enable_http_proxy", 0)]) as channel:
-        execute = channel.unary_unary("/mynode.v1.SqlService/Execute", bytes, ExecuteResponse.parse)
+        execute = channel.unary_unary("/mynode.v1.SqlService/Execute", bytes, messages.ExecuteResponse.parse)
         with db.timed():
             for number in numbers:
-                response = execute(ExecuteRequest(sql=sql, parameters=[Value(integer=number)]))
+                response = execute(messages.ExecuteRequest(sql=sql, parameters=[messages.Value(integer=number)]))
                 db.answer([tuple(value.text for value in row.values) for row in response.rows])
